@@ -15,7 +15,7 @@ usage: bash packaging/package.sh [--uncompressed] [native] [jvm] [deb] [rpm]
 Builds the project if necessary, and writes the packages to packaging/target. Without a runtime or a format, all runtimes
 or formats are built.
 
-  native           etcd-agent, with a native binary for x86-64. The first build takes about 11 minutes and requires a
+  native           etcd-agent, with a native binary for x86-64-v3. The first build takes about 11 minutes and requires a
                    JDK 25; see packaging/packages/native/README.md
   jvm              etcd-agent-jvm, which runs on the host's Java 17 or later, on x86-64 and arm64
   deb              a .deb, which requires dpkg-deb
@@ -51,6 +51,7 @@ build_deb() {
     print_deb_changelog | gzip -9n >"$staging/usr/share/doc/$package/changelog.gz"
     mkdir "$staging/DEBIAN"
     for script in postinst prerm postrm; do install -m 0755 "$sources/deb/$script" "$staging/DEBIAN"; done
+    [ "$runtime" != native ] || install -m 0755 "$sources/native/preinst" "$staging/DEBIAN"
     (cd "$staging" && find etc -type f -printf '/%p\n' | sort) >"$staging/DEBIAN/conffiles"
     (cd "$staging" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$staging/DEBIAN/md5sums"
     sed -e "s/@VERSION@/$package_version/" -e "s/@SIZE@/$(installed_kib)/" -e "s/@LIBRARIES@/$(deb_libraries)/" \

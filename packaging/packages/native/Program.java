@@ -18,11 +18,6 @@ final class Program {
 
     public static void main(String[] args) throws Exception {
         String name = ProcessProperties.getArgumentVectorProgramName();
-        if (name.endsWith("crypto-self-test")) {
-            initializeRuntime(3 * MIB);
-            CryptoSelfTest.main(args);
-            return;
-        }
         if (name.endsWith("ctl")) {
             // etcd-agentctl needs a large heap, because it keeps all keys of a database file in memory.
             RuntimeOptions.set("MaximumHeapSizePercent", 25);

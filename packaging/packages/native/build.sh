@@ -14,6 +14,9 @@ here=$(cd "$(dirname "$0")" && pwd)
 builder_version=25.0.4
 jdk_version=25
 
+# The oldest processor for which the builder uses its AES, GHASH and SHA-256 intrinsics. image.c and preinst list its features.
+minimum_cpu=haswell
+
 # The JDK's native libraries that the binary links against. They are installed next to it.
 jdk_libraries=(java net nio zip extnet management management_ext)
 # Libraries that only the builder requires.
@@ -27,6 +30,7 @@ main() {
     (require "jdk-$jdk_version") || true
     jdk=$(native_jdk)
     [ -n "$jdk" ] || die "JDK $jdk_version is required to build the native binary (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
+    sh "$here/preinst" install || die "the build runs the native binary, which this processor does not support"
     require mvn cc strip unzip
     local cache_entry
     cache_entry=$cache/native/$(build_inputs | sha256sum | cut -c 1-32)
@@ -63,7 +67,6 @@ compile() {
         compile_java
         run_builder
         check_binary
-        check_crypto
     ) >"$work/log" 2>&1 &
     wait $! || { tail -n 40 "$work/log" >&2; die "the native build failed"; }
     # Keep the symbols of the latest build, for profiling.
@@ -149,8 +152,7 @@ build_jvm_stubs() {
         } >"$c_dir/include/${cpu%.*}cpufeatures.h"
     done
     cc -O2 -fPIC -I"$here/include" -I"$c_dir/include" -c "$here/image.c" -o "$c_dir/image.o"
-    cc -O2 -fPIC -c "$here/libcrypto.c" -o "$c_dir/libcrypto.o"
-    ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o" "$c_dir/libcrypto.o"
+    ar rcs "$c_dir/liblibchelper.a" "$c_dir/image.o"
     # The builder requires this archive. It is empty, because liblibchelper.a already defines the functions.
     ar rcs "$c_dir/libjvm.a"
     for library in "${jdk_libraries[@]}" "${builder_libraries[@]}"; do
@@ -164,7 +166,7 @@ compile_java() {
     unzip -q -o -j "$jars"/netty-transport-native-epoll-*-linux-x86_64.jar 'META-INF/native/*.so' -d "$work/out"
     strip --strip-unneeded "$work"/out/libnetty*.so
     class_path=$(find "$jars" -name '*.jar' ! -name '*-linux-x86_64.jar' | sort | paste -sd:)
-    "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here"/{Program,Libcrypto,CryptoSelfTest}.java
+    "$jdk/bin/javac" -d "$work/classes" -cp "$class_path:$modules" "$here/Program.java"
     "$jdk/bin/javac" -d "$work/patch" --patch-module "org.graalvm.nativeimage.builder=$here" --module-path "$modules:$compiler" "$here/ProgressReporterCHelper.java"
     "$jdk/bin/java" -cp "$work/builder/svm-$builder_version.jar" "$here/PatchBuilder.java" "$work/patch"
 }
@@ -180,7 +182,7 @@ run_builder() {
         -imagecp "$work/classes:$class_path" -H:Class=Program -H:Name=etcd-agent -H:Path="$work/out" -H:TempDirectory="$work/tmp" \
         -H:CLibraryPath="$work/c,$here" -H:ImageBuildID=00000000-0000-4000-8000-000000000000 \
         -H:FallbackThreshold=0 -H:+UnlockExperimentalVMOptions "${linker_options[@]}" \
-        -H:Features="Program\$Reflection" -H:Optimize=s -H:MicroArchitecture=compatibility -H:-UseContainerSupport -H:-ParseRuntimeOptions \
+        -H:Features="Program\$Reflection" -H:Optimize=s -H:MicroArchitecture="$minimum_cpu" -H:-UseContainerSupport -H:-ParseRuntimeOptions \
         -H:-DeleteLocalSymbols -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
 }
 
@@ -190,19 +192,6 @@ check_binary() {
     ln -s etcd-agent "$work/out/etcd-agentctl"
     "$work/out/etcd-agentctl" completion >"$work/completion"
     diff "$work/completion" <("$jdk/bin/java" -cp "$class_path" io.etcdagent.ctl.Main completion)
-}
-
-# Checks that the binary's SHA-256 and AES-GCM give the same results as the JVM's: with this machine's libcrypto, with
-# one whose configuration provides no algorithms, and with one that lacks the functions.
-check_crypto() {
-    local setting
-    ln -s etcd-agent "$work/out/crypto-self-test"
-    "$jdk/bin/java" -cp "$work/classes:$class_path" CryptoSelfTest >"$work/crypto.expected"
-    printf '%s\n' 'openssl_conf = init' '[init]' 'providers = providers' '[providers]' 'null = null' '[null]' 'activate = 1' >"$work/openssl.cnf"
-    cc -shared -x c /dev/null -o "$work/tmp/libcrypto.so.3"
-    for setting in OPENSSL_CONF=/dev/null "OPENSSL_CONF=$work/openssl.cnf" "LD_LIBRARY_PATH=$work/tmp"; do
-        env "$setting" "$work/out/crypto-self-test" | diff "$work/crypto.expected" -
-    done
 }
 
 # Translates the jars' META-INF/native-image settings into builder options. Classes are initialized at run time, so

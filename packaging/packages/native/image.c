@@ -14,6 +14,7 @@
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
+#include <sys/platform/x86.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 #include "amd64cpufeatures.h"
@@ -57,12 +58,39 @@ void *mremapP(void *old, size_t old_size, size_t new_size, int flags, void *addr
     return mremap(old, old_size, new_size, flags, address);
 }
 
-// AMD64LibCHelper: the binary targets baseline x86-64, so the runtime has no features to detect.
+// AMD64LibCHelper: detects only the features of minimum_cpu in build.sh. glibc also checks that the kernel supports AVX.
 void determineCPUFeatures(CPUFeatures *features) {
     features->fCX8 = features->fCMOV = features->fFXSR = features->fMMX = features->fSSE = features->fSSE2 = 1;
+    features->fSSE3 = CPU_FEATURE_ACTIVE(SSE3);
+    features->fSSSE3 = CPU_FEATURE_ACTIVE(SSSE3);
+    features->fSSE4_1 = CPU_FEATURE_ACTIVE(SSE4_1);
+    features->fSSE4_2 = CPU_FEATURE_ACTIVE(SSE4_2);
+    features->fPOPCNT = CPU_FEATURE_ACTIVE(POPCNT);
+    features->fLZCNT = CPU_FEATURE_ACTIVE(LZCNT);
+    features->fAVX = CPU_FEATURE_ACTIVE(AVX);
+    features->fAVX2 = CPU_FEATURE_ACTIVE(AVX2);
+    features->fBMI1 = CPU_FEATURE_ACTIVE(BMI1);
+    features->fBMI2 = CPU_FEATURE_ACTIVE(BMI2);
+    features->fF16C = CPU_FEATURE_ACTIVE(F16C);
+    features->fFMA = CPU_FEATURE_ACTIVE(FMA);
+    features->fAES = CPU_FEATURE_ACTIVE(AES);
+    features->fCLMUL = CPU_FEATURE_ACTIVE(PCLMULQDQ);
 }
-int checkCPUFeatures(const char *mask) { return 0; }
-int checkCPUFeaturesOrExit(const char *mask, const char *message) { return 0; }
+// Returns 1 if a required feature is missing. The mask is an inverted CPUFeatures: a required feature has bit 0 cleared.
+int checkCPUFeatures(const char *mask) {
+    CPUFeatures features = {0};
+    determineCPUFeatures(&features);
+    for (size_t i = 0; i < sizeof features; i++)
+        if (!(mask[i] & 1) && !((char *)&features)[i]) return 1;
+    return 0;
+}
+// The runtime calls this first. Its own message is not printed, because it advises rebuilding the binary.
+int checkCPUFeaturesOrExit(const char *mask, const char *message) {
+    if (!checkCPUFeatures(mask)) return 0;
+    fprintf(stderr, "%s: cannot run on this processor: it needs x86-64-v3 with AES-NI and PCLMULQDQ.\n"
+                    "Install the package etcd-agent-jvm instead.\n", program_invocation_short_name);
+    exit(1);
+}
 void codeSynchronization_clearCache(long start, long size) {}
 
 // CSunMiscSignal: the handler counts signals. A Java thread waits on the semaphore and then polls the counters.

@@ -15,7 +15,6 @@
 Name:           etcd-agent
 %global other_package etcd-agent-jvm
 Requires:       %{libraries}
-Recommends:     openssl-libs
 %else
 Name:           etcd-agent-jvm
 %global other_package etcd-agent
@@ -43,6 +42,10 @@ upgrading or removing this package never stops etcd.
 mkdir -p %{buildroot}
 cp -a %{tree}/. %{buildroot}
 install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../doc/copyright
+
+%if "%{runtime}" == "native"
+%pre -f %{_sourcedir}/../native/preinst
+%endif
 
 %post -f %{_sourcedir}/post
 

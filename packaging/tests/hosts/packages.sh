@@ -46,6 +46,42 @@ scenario_switch_between_debs() {
         assert switch_deb host3 "$agent_runtime"
 }
 
+# On an older processor, the native package neither replaces nor stops the installed one, and the JVM package works.
+scenario_old_processor() {
+    local install_deb=(dpkg -i /root/native.deb)
+    assert cp "$(find_package native deb)" "$(host_root host2)/root/native.deb" &&
+        assert cp "$(find_package native rpm)" "$(host_root host2)/root/native.rpm" && assert switch_deb host2 native || return 1
+    # The binary has its own check, because a virtual machine can get another processor after the installation.
+    assert exits_with 1 on_host host2 env GLIBC_TUNABLES=glibc.cpu.hwcaps=-AVX2 etcd-agentctl --version &&
+        assert output_contains 'Install the package etcd-agent-jvm' || return 1
+    assert is_refused_without avx "${install_deb[@]}" && assert deb_is_installed host2 etcd-agent || return 1
+
+    assert cp "$(find_package jvm deb)" "$(host_root host2)/root/jvm.deb" &&
+        assert exits_with 0 without_cpu_flag host2 aes dpkg -i /root/jvm.deb && assert await 180 agent_responds host2 &&
+        assert is_refused_without aes "${install_deb[@]}" && assert deb_is_installed host2 etcd-agent-jvm &&
+        assert is_refused_without pclmulqdq rpm --nodeps --upgrade /root/native.rpm && assert agent_runs_on host2 jvm || return 1
+    assert on_host host2 rm /root/native.deb /root/native.rpm /root/jvm.deb && assert switch_deb host2 "$agent_runtime"
+}
+
+# without_cpu_flag HOST FLAG COMMAND…: runs the command in a mount namespace whose /proc/cpuinfo lacks the flag.
+without_cpu_flag() {
+    sed "s/ $2\b//" /proc/cpuinfo >"$(host_root "$1")/root/cpuinfo" &&
+        on_host "$1" unshare --mount sh -c 'mount --bind /root/cpuinfo /proc/cpuinfo && exec "$@"' sh "${@:3}"
+}
+
+# is_refused_without FLAG COMMAND…: succeeds if the installation fails on host2, and the agent's process and program remain.
+is_refused_without() {
+    local before
+    before=$(agent_pid_and_inode host2) && exits_with 1 without_cpu_flag host2 "$@" && output_contains "lacks: $1" &&
+        output_contains 'Install the package etcd-agent-jvm' || return 1
+    [ "$(agent_pid_and_inode host2)" = "$before" ] || fail "the agent was stopped or replaced: $output"
+}
+
+agent_pid_and_inode() { main_pid "$1" etcd-agent && on_host "$1" stat -L -c %i /usr/sbin/etcd-agent; }
+
+# deb_is_installed HOST PACKAGE
+deb_is_installed() { exits_with 0 on_host "$1" dpkg --status "$2" && output_contains ' ok installed'; }
+
 # switch_deb HOST RUNTIME
 switch_deb() {
     local agent_package

@@ -24,15 +24,10 @@ public final class SnapshotChecksum {
     public SnapshotChecksum(long databaseBytes) {
         this.remainingBytes = databaseBytes;
         try {
-            this.digest = newDigest(databaseBytes);
+            this.digest = MessageDigest.getInstance("SHA-256");
         } catch (NoSuchAlgorithmException e) {
             throw new IllegalStateException("SHA-256 is not available", e);
         }
-    }
-
-    /** Creates a SHA-256 digest. The native binary substitutes this, to use libcrypto for large databases. */
-    static MessageDigest newDigest(long databaseBytes) throws NoSuchAlgorithmException {
-        return MessageDigest.getInstance("SHA-256");
     }
 
     /** Consumes the next chunk without changing the buffer's position. */
