@@ -41,6 +41,7 @@ install_native_program() {
 install_jvm_program() {
     local jar
     install_file 0755 "$sources/jvm/etcd-agent" /usr/libexec/etcd-agent/etcd-agent
+    ln -s etcd-agent "$lib_dir/etcd-agent-dump-classes"
     install_file 0644 "$sources/jvm/05-jvm.conf" /usr/lib/systemd/system/etcd-agent.service.d/05-jvm.conf
     for jar in "$target"/image/lib/*.jar; do
         case $jar in

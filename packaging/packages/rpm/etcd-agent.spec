@@ -56,6 +56,16 @@ install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../d
 %postun -f %{_sourcedir}/postun
 [ ! -d /usr/share/licenses/%{other_package} ] || set -- 1
 
+%if "%{runtime}" == "jvm"
+%posttrans
+# Create the optional class data sharing archive of etcd-agentctl, now that the old version's jars are gone.
+/usr/libexec/etcd-agent/etcd-agent-dump-classes </dev/null >/dev/null 2>&1 || :
+
+%transfiletriggerin -- /usr/lib/jvm
+# A Java update invalidates that archive.
+/usr/libexec/etcd-agent/etcd-agent-dump-classes </dev/null >/dev/null 2>&1 || :
+%endif
+
 %files
 %config(noreplace) /etc/default/etcd-agent
 %dir /etc/etcd-agent

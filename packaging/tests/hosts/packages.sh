@@ -21,13 +21,14 @@ scenario_rpm_lifecycle() {
         assert on_host host2 grep -qx ETCD_AGENT_LOG_LEVEL=debug /etc/default/etcd-agent && assert await_idle_cluster || return 1
 
     assert restarts_agent host2 swap_rpm && assert agent_runs_on host2 jvm &&
+        assert on_host host2 test -s /var/cache/etcd-agent/ctl.stamp &&
         assert on_host host2 systemctl -q is-enabled etcd-agent && assert await_idle_cluster && assert verify_report || return 1
 
     # Removing the package starts an etcd that the agent has stopped.
     expected_down=(host2)
     assert restart_until_breakpoint host2 hook && assert exits_with 0 on_host host2 rpm --erase etcd-agent-jvm &&
         assert await 180 member_is_healthy host2 && assert clear_breakpoint host2 &&
-        assert exits_with 0 on_host host2 find /usr /etc/systemd -name '*etcd-agent*' && assert test -z "$output" || return 1
+        assert exits_with 0 on_host host2 find /usr /etc/systemd /var/cache -name '*etcd-agent*' && assert test -z "$output" || return 1
     assert install_agent host2 && wait_for_background
 }
 
@@ -81,6 +82,15 @@ agent_pid_and_inode() { main_pid "$1" etcd-agent && on_host "$1" stat -L -c %i /
 
 # deb_is_installed HOST PACKAGE
 deb_is_installed() { exits_with 0 on_host "$1" dpkg --status "$2" && output_contains ' ok installed'; }
+
+scenario_class_archive() {
+    local cache=/var/cache/etcd-agent
+    assert switch_deb host3 jvm && assert on_host host3 bash -s <"$lib_directory/class-archive-test.sh" || return 1
+    # A Java update creates the archive again.
+    assert on_host host3 test ! -e "$cache" && assert on_host host3 dpkg-trigger --no-await /usr/lib/jvm &&
+        assert exits_with 0 on_host host3 dpkg --triggers-only --pending && assert on_host host3 test -s "$cache/ctl.stamp" &&
+        assert switch_deb host3 native && assert on_host host3 test ! -e "$cache" && assert switch_deb host3 "$agent_runtime"
+}
 
 # switch_deb HOST RUNTIME
 switch_deb() {

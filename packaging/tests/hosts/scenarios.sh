@@ -269,6 +269,6 @@ purge_agent() {
     assert on_host "$1" test -e "$backup" &&
         assert on_host "$1" find /var/lib/etcd-agent \( -name '*.db*' -o -type d -empty \) -delete || return 1
     # systemd keeps an entry for a hook's unit until the next boot.
-    leftovers=$(on_host "$1" sh -c 'find /etc /usr/lib /usr/libexec /run /var/lib -name "*etcd-agent*" -not -path "/var/lib/dpkg/*" -not -path "/run/systemd/units/*" 2>/dev/null')
+    leftovers=$(on_host "$1" sh -c 'find /etc /usr/lib /usr/libexec /run /var/lib /var/cache -name "*etcd-agent*" -not -path "/var/lib/dpkg/*" -not -path "/run/systemd/units/*" 2>/dev/null')
     [ -z "$leftovers" ] || fail "left behind: $leftovers"
 }
