@@ -9,12 +9,17 @@ here=$(dirname "$0")
 
 usage() {
     cat <<'END'
-usage: bash packaging/benchmarks/footprint.sh [--idle SECONDS] [--package FILE]
+usage: bash packaging/benchmarks/footprint.sh [--idle SECONDS] [--package FILE]...
 
-Measures the agent on three hosts with a real systemd and etcd over TLS: memory after idling (600 s by default) and
-after a rolling restart, CPU when idle and beside an etcd in a crash loop, time from exec to READY, latency of
-etcd-agentctl health, and package size. Values for etcd and etcdctl are shown for comparison. Missing a performance target
-does not fail the benchmark. Uses the package in packaging/target unless --package is given.
+Measures the agent on three hosts with a real systemd and etcd over TLS: memory after idling and after a rolling
+restart, CPU when idle and beside an etcd in a crash loop, time from exec to READY, latency of etcd-agentctl health,
+and package size. CPU includes child processes. Missing a performance target does not fail the benchmark.
+
+  --idle SECONDS   how long to measure the idle agent; the default of 300 includes its five-minute checks once
+  --package FILE   a .deb, native or JVM, instead of the one in packaging/target; can be repeated
+
+Each package gets its own cluster. The clusters idle and crash at the same time, and take turns for everything else.
+The first JVM package is the baseline for the latency of the later ones, so name the earlier release first.
 END
 }
 
@@ -29,8 +34,8 @@ memory_mib() {
 
 # print_memory WHEN
 print_memory() {
-    print_row "memory $1, RSS" "$(memory_mib etcd-agent Rss)" MiB 50 "etcd $(memory_mib etcd Rss) MiB"
-    print_row "memory $1, anonymous" "$(memory_mib etcd-agent Anonymous)" MiB 15 "etcd $(memory_mib etcd Anonymous) MiB"
+    print_comparison "memory $1, RSS" "$(memory_mib etcd-agent Rss)" MiB "$(by_runtime 50 100)" etcd "$(memory_mib etcd Rss)"
+    print_comparison "memory $1, private" "$(memory_mib etcd-agent Anonymous)" MiB "$(by_runtime 15 '')" etcd "$(memory_mib etcd Anonymous)"
 }
 
 # Prints the unit's CPU time in nanoseconds, including child processes (systemctl, journalctl).
@@ -58,19 +63,60 @@ print_row() {
     printf '%-44s %10s %-5s %-30s %s\n' "$1" "$2" "$3" "$verdict" "$5"
 }
 
+# print_comparison LABEL VALUE UNIT TARGET OTHER_PROGRAM OTHER_VALUE
+print_comparison() { print_row "${@:1:4}" "$5 $6 $3, ratio $(divide "$2" "$6")"; }
+
+divide() { awk -v a="$1" -v b="$2" 'BEGIN { printf "%.2f", (b > 0 ? a / b : 0) }'; }
+
+# by_runtime NATIVE_VALUE JVM_VALUE
+by_runtime() { if [ "$agent_runtime" = native ]; then echo "$1"; else echo "$2"; fi; }
+
 etcdctl_health='ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert /etc/ssl/etcd/ssl/ca.pem --cert /etc/ssl/etcd/ssl/member-host1.pem --key /etc/ssl/etcd/ssl/member-host1-key.pem endpoint health'
 
-# print_cpu WHEN SECONDS TARGET: systemd resets the counter of a unit at each start, so etcd's is shown only if it kept running.
-print_cpu() {
-    local start_time=$SECONDS agent_cpu etcd_cpu invocation comparison=''
-    invocation=$(on_host host1 systemctl show -P InvocationID etcd)
-    agent_cpu=$(cpu_nanos host1 etcd-agent)
-    etcd_cpu=$(cpu_nanos host1 etcd)
-    sleep "$2"
-    [ "$invocation" != "$(on_host host1 systemctl show -P InvocationID etcd)" ] ||
-        comparison="etcd $(percent_of_core "$(($(cpu_nanos host1 etcd) - etcd_cpu))" "$((SECONDS - start_time))") %"
-    print_row "CPU $1, percent of one core" "$(percent_of_core "$(($(cpu_nanos host1 etcd-agent) - agent_cpu))" "$((SECONDS - start_time))")" \
-        % "$3" "$comparison"
+# mean_cpu_nanos UNIT: prints the mean over all hosts, so that it does not matter which one leads.
+mean_cpu_nanos() {
+    local name
+    for name in "${cluster_hosts[@]}"; do cpu_nanos "$name" "$1"; done | awk '{ sum += $1 } END { printf "%.0f", sum / NR }'
+}
+
+print_idle_cpu() {
+    local start_time=$SECONDS elapsed agent etcd
+    agent=$(mean_cpu_nanos etcd-agent)
+    etcd=$(mean_cpu_nanos etcd)
+    sleep "$idle"
+    elapsed=$((SECONDS - start_time))
+    agent=$(percent_of_core "$(($(mean_cpu_nanos etcd-agent) - agent))" "$elapsed")
+    etcd=$(percent_of_core "$(($(mean_cpu_nanos etcd) - etcd))" "$elapsed")
+    print_comparison 'CPU idle, percent of one core' "$agent" % "$(divide "$etcd" "$(by_runtime 6 3)")" etcd "$etcd"
+}
+
+# Prints the CPU time of the finished child processes of host1's agent, in nanoseconds.
+children_nanos() {
+    on_host host1 cat "/proc/$(main_pid host1 etcd-agent)/stat" |
+        awk -v hz="$(getconf CLK_TCK)" '{ printf "%.0f", ($16 + $17) * 1e9 / hz }'
+}
+
+print_crash_loop_cpu() {
+    local seconds=120 total children
+    total=$(cpu_nanos host1 etcd-agent)
+    children=$(children_nanos)
+    sleep "$seconds"
+    print_row 'CPU in a crash loop, percent of one core' "$(percent_of_core "$(($(cpu_nanos host1 etcd-agent) - total))" "$seconds")" \
+        % "$(by_runtime 2 '')" "of which child processes $(percent_of_core "$(($(children_nanos) - children))" "$seconds") %"
+}
+
+print_health_latency() {
+    local agent etcdctl target=''
+    etcdctl=$(wall_time "$etcdctl_health")
+    agent=$(wall_time 'etcd-agentctl health')
+    if [ "$agent_runtime" = native ]; then
+        target=$etcdctl
+    elif [ -e "$results/jvm-baseline" ]; then
+        target=$(divide "$(cat "$results/jvm-baseline")" 2)
+    else
+        echo "$agent" >"$results/jvm-baseline"
+    fi
+    print_comparison 'etcd-agentctl health' "$agent" ms "$target" 'etcdctl endpoint health' "$etcdctl"
 }
 
 # percent_of_core NANOSECONDS SECONDS
@@ -81,34 +127,75 @@ start_crash_loop() {
         on_host host1 systemctl restart --no-block etcd
 }
 
+# await_workers PHASE COUNT: waits until each of the first COUNT workers has finished the phase or has exited.
+await_workers() {
+    local other
+    for ((other = 0; other < $2; other++)); do
+        until [[ -e $results/$1.$other || -e $results/exited.$other || ! -d $results ]]; do sleep 1; done
+    done
+}
+
+# finish_phase PHASE: a barrier for all workers.
+finish_phase() { touch "$results/$1.$worker" && await_workers "$1" "${#packages[@]}"; }
+
+# Measures one package. Each worker is a process, because the host libraries manage one cluster per process.
+run_worker() {
+    package_file=${packages[worker]}
+    agent_runtime=jvm
+    [ "$(dpkg-deb -f "$package_file" Package)" != etcd-agent ] || agent_runtime=native
+    printf '\n%s\n' "${package_file##*/}"
+    await_workers setup "$worker"
+    setup_cluster 3.4 debian 3
+    scenario_install || die "cannot install the package"
+    finish_phase setup
+
+    # An agent runs its first preflight and saves the last good setup in about its first minute.
+    log "warming up for 70 s, then idle for $idle s"
+    sleep 70
+    print_idle_cpu
+    print_memory 'after idling'
+    finish_phase idle
+
+    await_workers commands "$worker"
+    print_health_latency
+    ctl host1 rolling-restart -y >/dev/null || die "the rolling restart failed"
+    print_memory 'after a rolling restart'
+    print_row "exec to READY" "$(startup_time etcd-agent)" ms "$(by_runtime 100 '')" ""
+    await 60 cluster_is_idle || die "the cluster is not healthy and idle after the agent restarts: $output"
+    print_row "package" "$(awk -v b="$(stat -c %s "$agent_package")" 'BEGIN { printf "%.1f", b / 1e6 }')" MB "$(by_runtime 14 '')" ""
+    # shellcheck disable=SC2016 # expanded by dpkg-query
+    print_row "installed" "$(on_host host1 dpkg-query -W -f '${Installed-Size}' "$(package_name "$agent_runtime")" | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
+        "etcd-server $(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-server | awk '{ printf "%.1f", $1 / 1024 }') MiB"
+    finish_phase commands
+
+    start_crash_loop || die "cannot change etcd's settings"
+    print_crash_loop_cpu
+    finish_phase crash-loop
+}
+
 main() {
-    local idle=600 package='' etcdctl_millis
+    local arguments=("$@") idle=300 packages=() worker=${FOOTPRINT_WORKER:-} results=${FOOTPRINT_RESULTS:-} status
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
             --idle) idle=${2:-}; [ "$idle" -ge 1 ] 2>/dev/null || die "--idle needs a number of seconds"; shift 2 ;;
-            --package) package=${2:-}; [ -r "$package" ] || die "--package needs a file"; shift 2 ;;
+            --package) [ -r "${2:-}" ] || die "--package needs a file"; packages+=("$2"); shift 2 ;;
             *) usage >&2; exit 2 ;;
         esac
     done
-    setup_cluster 3.4 debian 3
-    agent_package=${package:-$agent_package}
-    scenario_install || die "cannot install the package"
-    log "idle for $idle s"
-    print_cpu idle "$idle" 0.2
-    print_memory 'after idling'
-    ctl host1 rolling-restart -y >/dev/null || die "the rolling restart failed"
-    print_memory 'after a rolling restart'
-    print_row "exec to READY" "$(startup_time etcd-agent)" ms 100 ""
-    await 60 cluster_is_idle || die "the cluster is not healthy and idle after the agent restarts: $output"
-    etcdctl_millis=$(wall_time "$etcdctl_health")
-    print_row "etcd-agentctl health" "$(wall_time 'etcd-agentctl health')" ms "$etcdctl_millis" "etcdctl endpoint health $etcdctl_millis ms"
-    print_row "package" "$(awk -v b="$(stat -c %s "$agent_package")" 'BEGIN { printf "%.1f", b / 1e6 }')" MB 14 ""
-    # shellcheck disable=SC2016 # expanded by dpkg-query
-    print_row "installed" "$(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-agent | awk '{ printf "%.1f", $1 / 1024 }')" MiB '' \
-        "etcd-server $(on_host host1 dpkg-query -W -f '${Installed-Size}' etcd-server | awk '{ printf "%.1f", $1 / 1024 }') MiB"
-    start_crash_loop || die "cannot change etcd's settings"
-    print_cpu 'in a crash loop' 120 2
+    [ "${#packages[@]}" -gt 0 ] || packages=("${package_file:-$(find_package "$agent_runtime" deb)}") || exit 1
+    [ -z "$worker" ] || { run_worker >"$results/report.$worker"; exit; }
+
+    FOOTPRINT_RESULTS=$(mktemp -d) || exit 1
+    export FOOTPRINT_RESULTS
+    trap 'rm -rf "$FOOTPRINT_RESULTS"' EXIT
+    # Unlike background jobs, the children of xargs receive Ctrl-C, and then remove their hosts.
+    # shellcheck disable=SC2016 # expanded by sh
+    printf '%s\n' "${!packages[@]}" | xargs -P 0 -I '{}' \
+        sh -c 'FOOTPRINT_WORKER=$0 bash "$@"; s=$?; touch "$FOOTPRINT_RESULTS/exited.$0"; exit "$s"' '{}' "$0" "${arguments[@]}"
+    status=$?
+    cat "$FOOTPRINT_RESULTS"/report.*
+    return "$status"
 }
 
 main "$@"
