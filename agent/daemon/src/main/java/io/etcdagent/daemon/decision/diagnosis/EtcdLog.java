@@ -128,10 +128,13 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure start
     }
 
     /** Returns the lines between the last two automatic restarts, or an empty list if there was no restart. */
-    static List<LogLine> previousInvocationLines(List<LogLine> lines) {
-        Predicate<LogLine> isRestart = line -> AUTO_RESTART.matcher(line.text()).lookingAt();
-        List<LogLine> beforeLastRestart = lines.subList(0, Math.max(0, InvocationLog.lastIndexOf(isRestart, lines)));
-        return beforeLastRestart.subList(
-                InvocationLog.lastIndexOf(isRestart, beforeLastRestart) + 1, beforeLastRestart.size());
+    static List<LogLine> previousInvocationLines(List<String> journal) {
+        // Parsing is expensive, and in a restart loop most lines belong to earlier invocations.
+        List<String> lines = LogLine.dropContinuations(journal);
+        Predicate<String> isRestart = line -> line.contains(".service:")
+                && AUTO_RESTART.matcher(sanitize(line)).lookingAt();
+        int end = Math.max(0, InvocationLog.lastIndexOf(isRestart, lines));
+        int start = InvocationLog.lastIndexOf(isRestart, lines.subList(0, end)) + 1;
+        return lines.subList(start, end).stream().map(EtcdLog::parseLine).toList();
     }
 }

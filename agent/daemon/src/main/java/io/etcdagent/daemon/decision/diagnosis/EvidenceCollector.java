@@ -196,7 +196,7 @@ public final class EvidenceCollector {
             if (state != null
                     && isRecentlyAutoRestarted(state, observation.observedAt())
                     && (state.mainPid() != 0 || current.isEmpty())) {
-                previous = EtcdLog.previousInvocationLines(EtcdLog.parse(unit.logTail(MAX_LOG_LINES)));
+                previous = EtcdLog.previousInvocationLines(unit.logTail(MAX_LOG_LINES));
             }
             if (state != null && (state.isDown() || state.isAutoRestarting())) {
                 startFailure = unit.startFailure(state);

@@ -65,7 +65,8 @@ final class EtcdLogFuzzTest {
     private static void checkLog(List<String> lines) {
         EtcdOutput.findExitReason(lines);
         lines.forEach(EtcdOutput::isReadyMessage);
-        EtcdLog.previousInvocationLines(EtcdLog.parse(lines));
+        EtcdLog.parse(lines);
+            EtcdLog.previousInvocationLines(lines);
         DiagnosisReport report = FailureMatcher.of(EvidenceFixture.crashLooping(3, 2)
                 .withLog(lines.toArray(String[]::new))
                 .evidence());

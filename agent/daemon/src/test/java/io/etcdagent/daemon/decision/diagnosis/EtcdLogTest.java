@@ -63,7 +63,7 @@ final class EtcdLogTest {
     }
 
     private static List<String> previousInvocationLines(List<String> lines) {
-        return texts(EtcdLog.previousInvocationLines(EtcdLog.parse(lines)));
+        return texts(EtcdLog.previousInvocationLines(lines));
     }
 
     private static List<String> latestInvocationLines(List<String> lines) {
