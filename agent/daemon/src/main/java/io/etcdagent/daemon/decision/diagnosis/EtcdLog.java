@@ -83,10 +83,12 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure start
 
     /** Returns whether the current invocation has neither exited nor reached a later stage than the previous one. */
     boolean isPreviousRelevant() {
+        if (previous.isEmpty()) {
+            return false;
+        }
         InvocationLog currentInvocation = InvocationLog.fromLatest(current);
         InvocationLog previousInvocation = InvocationLog.fromLatest(previous);
-        return !previous.isEmpty()
-                && currentInvocation.exitLine().isEmpty()
+        return currentInvocation.exitLine().isEmpty()
                 && (currentInvocation.stage().compareTo(previousInvocation.stage()) <= 0
                         || previousInvocation.stage() == InvocationLog.Stage.UNKNOWN);
     }
