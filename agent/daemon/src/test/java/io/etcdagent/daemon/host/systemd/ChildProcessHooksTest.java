@@ -155,9 +155,11 @@ class ChildProcessHooksTest {
 
     @Test
     void start_anotherHookRunning_fails() throws Exception {
-        scripts.add("upgrade", scripts.awaitMarkerCommand("never"));
+        scripts.add("upgrade", "touch " + scripts.markerFile("started") + "; " + scripts.awaitMarkerCommand("never"));
         scripts.add("another", "touch " + scripts.markerFile("another-ran"));
         hooks().start("upgrade");
+        // The hook is found by its environment, which cannot be read during exec.
+        Await.until("the hook starts", TIMEOUT, () -> Files.exists(scripts.markerFile("started")));
 
         UnitException e = assertThrows(UnitException.class, () -> hooks().start("another"));
 
