@@ -197,6 +197,23 @@ scenario_incident_host_pauses() {
         assert output_lacks 'hangs'
 }
 
+# patroni/patroni#1939. With a config file, etcd 3.4 leaves the JSON gateway off, and later versions turn it on.
+scenario_incident_gateway_off() {
+    local value
+    select_victim && assert switch_layout config_file || return 1
+    if [[ $(on_host "$victim" etcd --version) = *'Version: 3.4.'* ]]; then
+        mentions "$victim" 'Patroni needs, is off' && assert exits_with 0 ctl "$victim" health &&
+            mentions "$(other_host "$victim")" "On $victim, etcd.s JSON gateway" || return 1
+    else
+        assert exits_with 0 ctl "$victim" health --detail && assert output_lacks gateway || return 1
+    fi
+    for value in true false; do
+        assert switch_layout config_file "ETCD_ENABLE_GRPC_GATEWAY=$value" && assert exits_with 0 ctl "$victim" health --detail &&
+            assert output_lacks 'JSON gateway' || return 1
+    done
+    assert switch_layout environment_file && ends_incident
+}
+
 # A frozen leader, a partition and a crash have healed, and the agents were restarted.
 scenario_incident_history_of_three_faults() {
     local frozen partitioned crashed
