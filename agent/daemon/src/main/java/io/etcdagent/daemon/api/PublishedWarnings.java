@@ -26,28 +26,32 @@ import org.jspecify.annotations.Nullable;
  * written only when it changes, and expires with its agent. It is untrusted, so it only selects among fixed sentences.
  */
 public final class PublishedWarnings {
-    /** The time between evaluations, which also limits the writes for a value that hovers around its threshold. */
+    /** The time between additions, which limits the writes for a value that hovers around its threshold. */
     private static final Duration INTERVAL = Duration.ofSeconds(15);
 
     private final LocalChecks checks;
     private final Time time;
 
     // Confined to the registry's thread.
-    private Deadline nextEvaluation;
+    private Deadline nextAddition;
     private List<String> ids = List.of();
 
     public PublishedWarnings(LocalChecks checks, Time time) {
         this.checks = checks;
         this.time = time;
-        this.nextEvaluation = time.after(Duration.ZERO);
+        this.nextAddition = time.after(Duration.ZERO);
     }
 
     /** Returns the value for {@link AgentView#warnings}. It stays the same while etcd would reject a write. */
     public @Nullable List<String> select(ClusterView view) {
-        if (nextEvaluation.isExpired() && view.alarms().isEmpty() && view.quorum() == Quorum.SERVING) {
-            nextEvaluation = time.after(INTERVAL);
+        // The preflight of a member that is down is outdated once that member serves.
+        boolean adding = nextAddition.isExpired()
+                && view.localMember().filter(view::isServing).isPresent();
+        if ((adding || !ids.isEmpty()) && view.alarms().isEmpty() && view.quorum() == Quorum.SERVING) {
+            nextAddition = adding ? time.after(INTERVAL) : nextAddition;
             ids = toWarnings(checks.latest()).stream()
                     .map(HostWarning::wireName)
+                    .filter(id -> adding || ids.contains(id))
                     .toList();
         }
         return ids.isEmpty() ? null : ids;
