@@ -50,7 +50,7 @@ final class HistoryCommandTest extends CtlFixture {
 
         CtlResult result = ctl("history");
 
-        assertEquals(0, assertOutContains(" succeeded: ", result));
+        assertEquals(0, assertOutContains("join checked: ", result));
         assertErrContains("records no incidents", result);
     }
 

@@ -15,10 +15,13 @@ import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Collection;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -59,9 +62,7 @@ public final class HistoryCommand implements Subcommand {
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
         if (id != null || lastFailed) {
-            OperationView operation = id != null ? ctl.agent().operation(id) : findLastFailed(ctl.agent());
-            new OperationRunner(ctl).printInFull(operation);
-            return ExitCode.OK;
+            return showOperation(ctl);
         }
         if (ctl.hosts().size() > 1) {
             return askAll(ctl);
@@ -70,12 +71,29 @@ public final class HistoryCommand implements Subcommand {
         return ctl.print(source.history(), history -> Timeline.format(List.of(source), ctl.columns()));
     }
 
-    private static OperationView findLastFailed(AgentClient agent) throws AgentException, CommandException {
-        return agent.operations().operations().stream()
-                .filter(operation -> operation.state() == OperationState.FAILED)
-                .findFirst()
-                .orElseThrow(() -> new CommandException(
-                        ExitCode.FAILED, Notice.of("None of this node's last operations has failed.")));
+    private ExitCode showOperation(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+        Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
+        Optional<Map.Entry<AgentHost, OperationView>> latest =
+                Survey.askAll(ctl.hosts(), host -> findOperation(host.client()), failures).entrySet().stream()
+                        .flatMap(found -> found.getValue().stream().map(view -> Map.entry(found.getKey(), view)))
+                        .max(Comparator.comparing(
+                                found -> Instant.parse(found.getValue().startedAt())));
+        // Only one host knows an ID, but any that has not responded may have a later failure.
+        if (!failures.isEmpty() && (latest.isEmpty() || id == null)) {
+            throw failures.values().iterator().next();
+        }
+        Map.Entry<AgentHost, OperationView> found = latest.orElseThrow(
+                () -> new CommandException(ExitCode.FAILED, Notice.of("None of the last operations has failed.")));
+        new OperationRunner(ctl, found.getKey()).printInFull(found.getValue());
+        return ExitCode.OK;
+    }
+
+    private Optional<OperationView> findOperation(AgentClient agent) throws AgentException {
+        return id != null
+                ? Optional.of(agent.operation(id))
+                : agent.operations().operations().stream()
+                        .filter(operation -> operation.state() == OperationState.FAILED)
+                        .findFirst();
     }
 
     private static ExitCode askAll(EtcdAgentCtl ctl) throws CommandException, InterruptedException {

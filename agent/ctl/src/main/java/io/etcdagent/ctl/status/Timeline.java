@@ -9,7 +9,9 @@ import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
@@ -108,13 +110,18 @@ final class Timeline {
     private static Row toRow(Source source, OperationView operation) {
         Instant start = source.align(operation.startedAt());
         Notice notice = operation.notice();
+        // A dry run, or an operation that has found nothing to do.
+        boolean onlyChecked = operation.state() == OperationState.SUCCEEDED && operation.phase() == Phase.CHECK;
         return new Row(
                 start,
                 formatDuration(Duration.between(start, source.align(operation.endedAt()))
                         .toMillis()),
                 operation.kind().wireName() + " "
                         + OperationRunner.color(operation.state())
-                                .apply(operation.state().wireName())
+                                .apply(
+                                        onlyChecked
+                                                ? "checked"
+                                                : operation.state().wireName())
                         + Text.prefixed(": ", operation.memberName()),
                 operation.id() + ": " + (notice == null ? operation.message() : notice.summary()));
     }
