@@ -200,7 +200,7 @@ scenario_incident_host_pauses() {
 # patroni/patroni#1939. With a config file, etcd 3.4 leaves the JSON gateway off, and later versions turn it on.
 scenario_incident_gateway_off() {
     local value
-    select_victim && assert switch_layout config_file || return 1
+    victim=$(first_follower) && assert switch_layout config_file || return 1
     if [[ $(on_host "$victim" etcd --version) = *'Version: 3.4.'* ]]; then
         mentions "$victim" 'Patroni needs, is off' && assert exits_with 0 ctl "$victim" health &&
             mentions "$(other_host "$victim")" "On $victim, etcd.s JSON gateway" || return 1
@@ -212,6 +212,16 @@ scenario_incident_gateway_off() {
             assert output_lacks 'JSON gateway' || return 1
     done
     assert switch_layout environment_file && ends_incident
+}
+
+# Nobody runs health in the meantime. The second outage begins as maintenance.
+scenario_incident_history_of_unwatched_outages() {
+    assert make_leader host1 && assert for_each_host forget_incidents && assert await_idle_cluster || return 1
+    assert on_host host2 systemctl stop etcd && assert on_host host3 systemctl stop etcd && assert await 60 history_mentions host3 stopped &&
+        assert on_host host2 systemctl start etcd && assert on_host host3 systemctl start etcd && assert await_idle_cluster || return 1
+    assert exits_with 1 ctl host2 restart --yes -- sh -c "echo ETCD_SNAPSHOT_COUNT=many >>$(settings_file)" &&
+        assert await 60 history_mentions host1 'host2 (ongoing)' && assert sed -i '$d' "$(host_root host2)$(settings_file)" &&
+        ends_incident && exits_with 0 ctl host2 history && log "$output"
 }
 
 # A frozen leader, a partition and a crash have healed, and the agents were restarted.

@@ -16,10 +16,13 @@ public record LastIncident(IncidentKind kind, List<String> members, long duratio
     /** How long after an incident a lesser one counts as its consequence, such as the election after an outage. */
     private static final long CONSEQUENCE_MILLIS = 60_000;
 
-    /** Returns the most severe of the incidents that have ended last. */
+    /** Returns the most severe of the incidents that have ended last. The agent's own downtime hides no other one. */
     public static Optional<LastIncident> select(List<LastIncident> incidents) {
-        long latest =
-                incidents.stream().mapToLong(LastIncident::ageMillis).min().orElse(0);
+        long latest = incidents.stream()
+                .filter(incident -> incident.kind != IncidentKind.AGENT_DOWN)
+                .mapToLong(LastIncident::ageMillis)
+                .min()
+                .orElse(Long.MAX_VALUE);
         return incidents.stream()
                 .filter(incident -> incident.ageMillis - latest <= CONSEQUENCE_MILLIS)
                 .min(Comparator.comparing(LastIncident::kind).thenComparingLong(LastIncident::ageMillis));

@@ -80,7 +80,8 @@ public record HealthPipeline(
         preflight.onHealthCheck(view, unit);
         HealthObservation result = probed.withCluster(guard.track(view, disruption()));
         diagnoses.onHealthCheck(result, intent);
-        incidents.onHealthCheck(result, disruption());
+        List<Finding> cause = diagnoses.findCause(result, intent).stream().toList();
+        incidents.onHealthCheck(result.withCluster(result.cluster().withFindings(cause)), disruption());
         return result;
     }
 

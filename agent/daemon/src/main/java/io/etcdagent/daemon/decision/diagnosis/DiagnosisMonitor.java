@@ -21,7 +21,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Diagnoses the local member on its own thread, because a diagnosis reads etcd's disk, which may hang. It does so on
- * request, and by itself while the member is unhealthy and a quorum could carry the cause to the other hosts.
+ * request, and by itself while the member is unhealthy. Without a quorum, which would carry the cause to the other
+ * hosts, it diagnoses only an etcd that does not run, and only for the history.
  */
 public final class DiagnosisMonitor implements Advisor, AutoCloseable {
 
@@ -43,7 +44,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
         private boolean needsDiagnosis() {
             ClusterView view = observation.cluster();
             return view.localMember().filter(view::isHealthy).isEmpty()
-                    && view.quorum() == Quorum.SERVING
+                    && (view.quorum() == Quorum.SERVING || (view.localMember().isPresent() && !isRunning()))
                     && (intent == Intent.NONE || intent == Intent.KEEP_RUNNING)
                     && !(isRunning() && view.localFault().isPresent());
         }
@@ -111,8 +112,21 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
         }
     }
 
-    /** Returns the last diagnosis of the unhealthy local member, if it still holds for a health check. Does not block. */
+    /**
+     * Returns the last diagnosis of the unhealthy local member, if it still holds for a health check. Does not block.
+     * Without a quorum it is empty, because a plan may then give up data, and so needs a fresh diagnosis.
+     */
     public Optional<Recommendation> findCurrent(HealthObservation observation, Intent intent) {
+        return findLatest(observation, intent)
+                .filter(found -> observation.cluster().quorum() == Quorum.SERVING);
+    }
+
+    /** Like {@link #findCurrent}, but with or without a quorum, and only the cause. */
+    public Optional<Finding> findCause(HealthObservation observation, Intent intent) {
+        return findLatest(observation, intent).flatMap(FindingExchange::toFinding);
+    }
+
+    private Optional<Recommendation> findLatest(HealthObservation observation, Intent intent) {
         Result result = latestResult;
         if (result == null) {
             return Optional.empty();

@@ -446,7 +446,7 @@ public final class FindingExchange implements AutoCloseable {
     }
 
     /** Returns the finding to publish for a diagnosis. A host that has left or never joined has none. */
-    private static Optional<Finding> toFinding(Recommendation diagnosed) {
+    static Optional<Finding> toFinding(Recommendation diagnosed) {
         Assessment assessment = diagnosed.assessment();
         Plan plan = diagnosed.plan();
         Optional<ConfiguredMember> configured =

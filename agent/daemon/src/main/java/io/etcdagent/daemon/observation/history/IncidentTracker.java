@@ -186,7 +186,8 @@ public final class IncidentTracker {
 
     /** Forgets an outage of the member that has only just begun, because its disruption record has become known. */
     public void onMaintenance(String memberName, long nanos) {
-        ongoing.removeIf(outage -> outage.entry().kind() == IncidentKind.MEMBER_DOWN
+        ongoing.removeIf(outage -> outage.confirmed()
+                && outage.entry().kind() == IncidentKind.MEMBER_DOWN
                 && outage.entry().cause().members().contains(memberName)
                 && nanos - outage.startNanos() <= RECORD_DELAY.toNanos());
     }

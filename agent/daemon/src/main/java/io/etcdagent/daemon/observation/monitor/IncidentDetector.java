@@ -17,6 +17,7 @@ import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
@@ -41,6 +42,9 @@ final class IncidentDetector {
     /** How long a cluster must be degraded while all members serve. The findings of an outage expire sooner. */
     private static final Duration MIN_DEGRADATION = Duration.ofSeconds(30);
 
+    /** How long etcd must stay down after an operation has started it. The unit may first run other commands. */
+    private static final Duration MIN_START_FAILURE = Duration.ofSeconds(20);
+
     /** How long maintenance can show in a member's measurements, which are averages. */
     private static final Duration MEASUREMENT_DELAY = Duration.ofMinutes(2);
 
@@ -61,8 +65,9 @@ final class IncidentDetector {
 
         Cause cause() {
             String name = before.leader().name();
-            String message =
-                    name + " lost the leadership, and " + after.leader().name() + " was elected.";
+            String successor = after.leader().name();
+            String message = name + " lost the leadership, and "
+                    + (successor.equals(name) ? "was elected again." : successor + " was elected.");
             return new Cause(List.of(name), message, Certainty.SYMPTOM, null);
         }
     }
@@ -78,12 +83,14 @@ final class IncidentDetector {
     private final List<Election> elections = new ArrayList<>();
     private @Nullable Leadership leadership;
     private @Nullable HealthObservation previous;
+    private Phase maintenancePhase = Phase.STOPPED;
 
     IncidentDetector(Verdicts verdicts) {
         this.verdicts = verdicts;
     }
 
-    void onMaintenance(String memberName, long nanos) {
+    void onMaintenance(String memberName, Phase phase, long nanos) {
+        maintenancePhase = phase;
         maintenanceNanos.put(memberName, nanos);
     }
 
@@ -168,6 +175,9 @@ final class IncidentDetector {
         if (failed && cause.diagnosis() == null) {
             cause = new Cause(cause.members(), cause.message(), exited ? Certainty.EXITED : Certainty.INFERRED, null);
         }
+        if (planned && exited && maintenancePhase == Phase.VERIFY) {
+            return new Condition(IncidentKind.MEMBER_DOWN, cause, MIN_START_FAILURE, false);
+        }
         if (failed && !planned) {
             failureNanos.put(member.name(), view.observedAtNanos());
         }
@@ -188,13 +198,22 @@ final class IncidentDetector {
             return new Cause(members, reason.message(), certainty, null);
         }
         // The reason would also say how many seconds ago the finding was reported.
-        Finding finding = findings.get(0);
+        return findings.stream()
+                .filter(finding -> isDiagnosis(finding, view))
+                .findFirst()
+                .map(finding -> new Cause(
+                        members,
+                        finding.describe(view) + ".",
+                        Certainty.DIAGNOSED,
+                        finding.id().wireName()))
+                .orElseGet(() -> new Cause(members, findings.get(0).describe(view) + ".", Certainty.INFERRED, null));
+    }
+
+    /** Returns false for what is only a suspect, such as a change. */
+    private static boolean isDiagnosis(Finding finding, ClusterView view) {
         Rank rank = finding.rank(view);
-        String message = finding.describe(view) + ".";
         return finding.is(Symptom.Category.FAULT)
-                        || (rank.harm() != Rank.Harm.NONE && rank.basis() != Rank.Basis.INFERRED)
-                ? new Cause(members, message, Certainty.DIAGNOSED, finding.id().wireName())
-                : new Cause(members, message, Certainty.INFERRED, null);
+                || (rank.harm() != Rank.Harm.NONE && rank.basis().compareTo(Rank.Basis.STATED) <= 0);
     }
 
     /** Returns a problem other than an outage. Mixed versions and members that are being added are planned. */

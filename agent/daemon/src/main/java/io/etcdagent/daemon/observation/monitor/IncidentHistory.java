@@ -20,6 +20,7 @@ import io.etcdagent.daemon.observation.monitor.IncidentDetector.Election;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
+import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -114,7 +115,9 @@ public final class IncidentHistory {
             return;
         }
         if (!saved.stopped()) {
-            String cause = rebooted ? "The host crashed or lost power" : "The agent crashed or was killed";
+            String cause = rebooted
+                    ? "The host crashed or lost power"
+                    : "The agent crashed, was killed, or could not write its state";
             addOwn(
                     IncidentKind.AGENT_DOWN,
                     cause + ". The start is when the agent last saved its history.",
@@ -140,11 +143,11 @@ public final class IncidentHistory {
         boolean local = false;
         if (state instanceof CachedDisruption.State.Present present) {
             String name = present.stored().disruption().memberName();
-            detector.onMaintenance(name, time.nanos());
+            detector.onMaintenance(name, present.stored().disruption().phase(), time.nanos());
             tracker.onMaintenance(name, time.nanos());
             local = name.equals(localName);
         } else if (state instanceof CachedDisruption.State.NeverRead && localMaintenance) {
-            detector.onMaintenance(localName, time.nanos());
+            detector.onMaintenance(localName, Phase.STOPPED, time.nanos());
             local = true;
         }
         if (local != localMaintenance) {

@@ -66,7 +66,7 @@ final class EtcdLogFuzzTest {
         EtcdOutput.findExitReason(lines);
         lines.forEach(EtcdOutput::isReadyMessage);
         EtcdLog.parse(lines);
-            EtcdLog.previousInvocationLines(lines);
+        EtcdLog.previousInvocationLines(lines);
         DiagnosisReport report = FailureMatcher.of(EvidenceFixture.crashLooping(3, 2)
                 .withLog(lines.toArray(String[]::new))
                 .evidence());

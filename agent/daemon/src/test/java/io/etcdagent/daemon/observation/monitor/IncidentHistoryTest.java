@@ -132,17 +132,12 @@ class IncidentHistoryTest {
     }
 
     private static State maintenanceOf(int number) {
+        return maintenanceOf(number, Phase.STOPPED);
+    }
+
+    private static State maintenanceOf(int number, Phase phase) {
         Disruption disruption = new Disruption(
-                "op",
-                OperationKind.RESTART,
-                "c",
-                id(number).hex(),
-                "m" + number,
-                "host",
-                Phase.STOPPED,
-                "",
-                "root",
-                "");
+                "op", OperationKind.RESTART, "c", id(number).hex(), "m" + number, "host", phase, "", "root", "");
         return new State.Present(new StoredDisruption(disruption, 1, 1));
     }
 
@@ -235,6 +230,32 @@ class IncidentHistoryTest {
         check(1);
 
         assertIncidents("no-quorum [m2, m3] 10s x1", "member-down [m2] 10s x1", "member-down [m3] 25s x1");
+    }
+
+    @Test
+    void maintenance_startFails_isAnIncidentButLongWorkOrSlowStartIsNot() {
+        record = maintenanceOf(3);
+        check(100, EXITED);
+        record = maintenanceOf(3, Phase.VERIFY);
+        check(2, EXITED);
+        check(100, SILENT);
+        check(1);
+        assertIncidents();
+
+        check(6, EXITED);
+        check(1);
+        assertIncidents("member-down [m3] 30s x1");
+    }
+
+    @Test
+    void last_agentCrashesAfterOutage_isStillTheOutage() {
+        check(3, SILENT);
+        check(30);
+        history.flush(false);
+        start();
+
+        assertEquals(2, history.list().size());
+        assertEquals(IncidentKind.MEMBER_DOWN, history.last().orElseThrow().kind());
     }
 
     @Test
