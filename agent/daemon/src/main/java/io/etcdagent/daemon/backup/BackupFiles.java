@@ -77,7 +77,8 @@ public class BackupFiles {
             Set.copyOf(PosixFilePermissions.fromString("rwx------"));
 
     /** Creates the configured backup directory if only root can, and applies the setting. */
-    private static final String ADAPT_COMMAND = "/usr/libexec/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
+    private static final String ADAPT_COMMAND =
+            "/usr/libexec/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
 
     private static final String CHOOSE_ANOTHER_DIRECTORY =
             " Set ETCD_AGENT_BACKUP_DIR in /etc/default/etcd-agent to another path, then run: " + ADAPT_COMMAND;
