@@ -220,8 +220,9 @@ scenario_incident_history_of_unwatched_outages() {
     assert on_host host2 systemctl stop etcd && assert on_host host3 systemctl stop etcd && assert await 60 history_mentions host3 stopped &&
         assert on_host host2 systemctl start etcd && assert on_host host3 systemctl start etcd && assert await_idle_cluster || return 1
     assert exits_with 1 ctl host2 restart --yes -- sh -c "echo ETCD_SNAPSHOT_COUNT=many >>$(settings_file)" &&
-        assert await 60 history_mentions host1 'host2 (ongoing)' && assert sed -i '$d' "$(host_root host2)$(settings_file)" &&
-        ends_incident && exits_with 0 ctl host2 history && log "$output"
+        assert await 60 history_mentions host1 'host2 (ongoing)' && mentions host1 'host2 is down because' &&
+        assert sed -i '$d' "$(host_root host2)$(settings_file)" &&
+        ends_incident && history_has host1 'member-down: host2 .*because.*SNAPSHOT_COUNT' && log "$output"
 }
 
 # A frozen leader, a partition and a crash have healed, and the agents were restarted.

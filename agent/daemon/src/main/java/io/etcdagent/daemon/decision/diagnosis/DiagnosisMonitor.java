@@ -191,7 +191,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                 intent,
                 List.of(
                         intent,
-                        observation.unit().map(DiagnosisMonitor::summarize),
+                        observation.unit().map(unit -> summarize(unit, intent)),
                         view.observations().stream()
                                 .map(member -> view.isHealthy(member.member()))
                                 .toList(),
@@ -206,9 +206,12 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                                 .map(change -> List.of(change.clues().items(), change.detail(), change.action()))));
     }
 
-    /** Returns the parts of the unit's state that a diagnosis depends on. All states of a restart loop count as one. */
-    private static List<Object> summarize(UnitState unit) {
-        return unit.isInRestartLoop()
+    /**
+     * Returns the parts of the unit's state that a diagnosis depends on. All states of a restart loop count as one, and
+     * so do the failed starts that the agent repeats itself.
+     */
+    private static List<Object> summarize(UnitState unit, Intent intent) {
+        return unit.isInRestartLoop() || (intent == Intent.KEEP_RUNNING && unit.isDown())
                 ? List.of()
                 : List.of(unit.activeState(), unit.subState(), unit.result(), unit.invocationId());
     }
