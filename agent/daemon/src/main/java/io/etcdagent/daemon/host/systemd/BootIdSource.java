@@ -1,8 +1,24 @@
 package io.etcdagent.daemon.host.systemd;
 
 import java.io.IOException;
+import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 
 /** Supplies the ID of the current boot. */
 public interface BootIdSource {
     String id() throws IOException;
+
+    /** Returns the ID, or empty if it cannot be read. */
+    default Optional<String> find() {
+        try {
+            return Optional.of(id());
+        } catch (IOException ignored) {
+            return Optional.empty();
+        }
+    }
+
+    /** Returns whether the host has booted again since the given boot. Returns false if either ID is unknown. */
+    default boolean hasRebootedSince(@Nullable String earlierId) {
+        return earlierId != null && find().filter(id -> !id.equals(earlierId)).isPresent();
+    }
 }

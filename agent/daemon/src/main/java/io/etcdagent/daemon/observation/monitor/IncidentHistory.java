@@ -21,7 +21,6 @@ import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.Phase;
-import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -57,16 +56,22 @@ public final class IncidentHistory {
      * The content of the file.
      *
      * @param savedAt in milliseconds since the epoch
+     * @param bootId null if it could not be read
      * @param stopped whether the agent was shutting down
      * @param maintenance whether the local member was under maintenance
      */
     @Json
     public record SavedIncidents(
-            long savedAt, String bootId, String member, boolean stopped, boolean maintenance, List<Entry> incidents) {}
+            long savedAt,
+            @Nullable String bootId,
+            String member,
+            boolean stopped,
+            boolean maintenance,
+            List<Entry> incidents) {}
 
     private final StateFile<SavedIncidents> file;
     private final EtcdUnit unit;
-    private final String bootId;
+    private final @Nullable String bootId;
     private final Duration flushInterval;
     private final Time time;
 
@@ -87,7 +92,7 @@ public final class IncidentHistory {
             Path path, NodeIdentity node, EtcdUnit unit, BootIdSource boot, Duration healthInterval, Time time) {
         this.file = new StateFile<>(path, SavedIncidents.class);
         this.unit = unit;
-        this.bootId = readBootId(boot);
+        this.bootId = boot.find().orElse(null);
         this.flushInterval = healthInterval.dividedBy(2);
         this.time = time;
         Optional<SavedIncidents> saved = file.read(content -> content);
@@ -96,21 +101,11 @@ public final class IncidentHistory {
         localName = saved.map(SavedIncidents::member).orElse(node.host());
         localMaintenance = saved.map(SavedIncidents::maintenance).orElse(false);
         nextSave = time.after(Duration.ZERO);
-        saved.ifPresent(this::recordDowntime);
+        saved.ifPresent(content -> recordDowntime(content, boot.hasRebootedSince(content.bootId())));
     }
 
-    private static String readBootId(BootIdSource boot) {
-        try {
-            return boot.id();
-        } catch (IOException e) {
-            log.debug("Cannot read the boot ID: {}", e.getMessage());
-            return "";
-        }
-    }
-
-    private void recordDowntime(SavedIncidents saved) {
+    private void recordDowntime(SavedIncidents saved, boolean rebooted) {
         Duration downtime = Duration.ofMillis(Math.max(0, time.now().toEpochMilli() - saved.savedAt()));
-        boolean rebooted = !bootId.equals(saved.bootId());
         if (saved.maintenance() && (rebooted || saved.stopped())) {
             return;
         }

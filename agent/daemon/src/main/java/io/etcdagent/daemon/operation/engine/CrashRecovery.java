@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -37,7 +38,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -107,7 +107,7 @@ final class CrashRecovery {
     private final MemberLifecycle lifecycle;
     private final HookRunner hookRunner;
     private final MembershipCleanup membershipCleanup;
-    private final Supplier<Optional<String>> bootId;
+    private final BootIdSource bootIdSource;
     private final Heartbeat heartbeat;
     private final Time time;
 
@@ -128,7 +128,7 @@ final class CrashRecovery {
     CrashRecovery(
             OperationServices services,
             MembershipCleanup membershipCleanup,
-            Supplier<Optional<String>> bootId,
+            BootIdSource bootIdSource,
             Heartbeat heartbeat,
             Time time) {
         this.unit = services.localEtcd().unit();
@@ -137,7 +137,7 @@ final class CrashRecovery {
         this.lifecycle = services.lifecycle();
         this.hookRunner = services.hookRunner();
         this.membershipCleanup = membershipCleanup;
-        this.bootId = bootId;
+        this.bootIdSource = bootIdSource;
         this.heartbeat = heartbeat;
         this.time = time;
         this.timer = new RescueTimerRenewal(unit, time);
@@ -704,11 +704,7 @@ final class CrashRecovery {
     }
 
     private boolean isFromPreviousBoot(OperationCheckpoint checkpoint) {
-        if (checkpoint.bootId() == null) {
-            return false;
-        }
-        String currentBootId = bootId.get().orElse(null);
-        return currentBootId != null && !currentBootId.equals(checkpoint.bootId());
+        return bootIdSource.hasRebootedSince(checkpoint.bootId());
     }
 
     /** Starts etcd if the disruption record shows that it should be running, and otherwise leaves it unchanged. */

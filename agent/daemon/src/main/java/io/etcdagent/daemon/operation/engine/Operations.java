@@ -39,7 +39,6 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem.ConflictView;
-import java.io.IOException;
 import java.time.Duration;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
@@ -155,8 +154,8 @@ public final class Operations implements AutoCloseable {
         this.listenerFactory = listenerFactory;
         this.time = time;
         this.heartbeat = new Heartbeat(time::nanos);
-        this.crashRecovery = new CrashRecovery(
-                services, checkpoint -> restore(checkpoint).cleanUp(), () -> readBootId(bootIdSource), heartbeat, time);
+        this.crashRecovery =
+                new CrashRecovery(services, checkpoint -> restore(checkpoint).cleanUp(), bootIdSource, heartbeat, time);
         this.readyDeadline = time.after(READY_TIMEOUT);
         this.wakeUp = time.signal();
         for (OperationHistory.SavedOperation saved : history.read()) {
@@ -165,14 +164,6 @@ public final class Operations implements AutoCloseable {
             trackedOperations.addLast(new TrackedOperation(events, saved.key(), null));
         }
         trimHistory();
-    }
-
-    private static Optional<String> readBootId(BootIdSource source) {
-        try {
-            return Optional.of(source.id());
-        } catch (IOException ignored) {
-            return Optional.empty();
-        }
     }
 
     /** Starts the worker thread. Requests are accepted after the first pass of crash recovery. */
@@ -248,7 +239,7 @@ public final class Operations implements AutoCloseable {
                 request,
                 requestedBy,
                 node,
-                readBootId(bootIdSource).orElse(null),
+                bootIdSource.find().orElse(null),
                 OperationRun.nowInSeconds(time).toString());
         OperationEvents events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
         if (!request.dryRun()) {

@@ -79,7 +79,14 @@ class IncidentHistoryTest {
             }
         };
         NodeIdentity node = new NodeIdentity("host1", "1", unit.name(), "systemd", unit.spelling());
-        history = new IncidentHistory(file(), node, unit, () -> bootId, Duration.ofSeconds(5), time);
+        history = new IncidentHistory(file(), node, unit, this::readBootId, Duration.ofSeconds(5), time);
+    }
+
+    private String readBootId() throws IOException {
+        if (bootId.equals("unreadable")) {
+            throw new IOException("Too many open files");
+        }
+        return bootId;
     }
 
     private Path file() {
@@ -307,6 +314,7 @@ class IncidentHistoryTest {
     @ParameterizedTest
     @CsvSource({
         "true, first, false, 9, 0",
+        "true, unreadable, false, 9, 0",
         "true, first, false, 600, 1",
         "false, first, false, 2, 1",
         "false, first, true, 2, 1",

@@ -228,7 +228,7 @@ public final class TestEngine {
         return new CrashRecovery(
                 services(),
                 checkpoint -> ((ResumableOperation) newOperation(checkpoint)).cleanUp(),
-                () -> Optional.of(EngineFixture.BOOT_ID),
+                () -> EngineFixture.BOOT_ID,
                 new Heartbeat(time::nanos),
                 time);
     }
