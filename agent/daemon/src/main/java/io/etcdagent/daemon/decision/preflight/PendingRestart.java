@@ -13,6 +13,8 @@ import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The changes that etcd will pick up only when it restarts.
@@ -53,15 +55,21 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
                         .orElse("etcd is running with the current binary, settings and CA files.");
     }
 
-    /** Returns the health check. It suggests no restart that the preflight would refuse. */
+    /**
+     * Returns the health check. It suggests no restart that the preflight would refuse. Beside a change, it names the
+     * settings that etcd ignores, because a restart clears this warning even if the new setting is misspelled.
+     */
     CheckView toView(Spelling spelling, PreflightReport preflight) {
         CheckState state = isPending() || reloadNeeded
                 ? CheckState.WARNING
                 : error.isPresent() ? CheckState.UNKNOWN : CheckState.OK;
+        Stream<String> ignoredSettings = preflight.findings().stream()
+                .filter(finding -> isPending() && finding.kind() == PreflightFinding.Kind.IGNORED_SETTINGS)
+                .map(PreflightFinding::message);
         return new CheckView(
                 CHECK_ID,
                 state,
-                describe(),
+                Stream.concat(Stream.of(describe()), ignoredSettings).collect(Collectors.joining(" ")),
                 !isPending() && error.isPresent() ? null : (double) reasons.size(),
                 null,
                 "count",

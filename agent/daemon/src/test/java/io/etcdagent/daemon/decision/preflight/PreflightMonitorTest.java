@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import java.util.List;
+import java.util.Optional;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -32,5 +33,18 @@ final class PreflightMonitorTest {
                                 cluster.cluster(),
                                 ClusterFixture.SPELLING)
                         .state());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"IGNORED_SETTINGS, true, true", "IGNORED_SETTINGS, false, false", "NOT_CHECKED, true, false"})
+    void pendingRestart_namesIgnoredSettingsOnlyBesideAChange(
+            PreflightFinding.Kind kind, boolean changed, boolean named) {
+        PendingRestart pending =
+                changed ? new PendingRestart(List.of("a setting has changed"), Optional.empty()) : PendingRestart.NONE;
+        PreflightReport preflight = new PreflightReport(List.of(new PreflightFinding(kind, "ETCD_NAM.", "")));
+
+        assertEquals(
+                pending.describe() + (named ? " ETCD_NAM." : ""),
+                pending.toView(ClusterFixture.SPELLING, preflight).message());
     }
 }
