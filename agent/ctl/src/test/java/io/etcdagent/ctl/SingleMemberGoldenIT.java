@@ -111,6 +111,7 @@ final class SingleMemberGoldenIT {
                     node,
                     "snapshot --from no-such-member " + cluster.directory().resolve("other.db"));
             cluster.run(node, "backup");
+            cluster.run(node, "backup verify");
             cluster.run(node, "backup now");
             cluster.run(node, "backup verify");
             BackupsView backups = node.agent().client().backups();

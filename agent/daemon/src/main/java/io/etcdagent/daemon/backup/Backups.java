@@ -706,6 +706,9 @@ public final class Backups implements AutoCloseable {
             throw new SnapshotException(
                     "Cannot list the backups in " + files.directory() + ": " + FileErrors.describe(e), e);
         }
+        if (candidates.isEmpty()) {
+            return "This host has no backup to verify. Each host verifies only its own.";
+        }
         for (Backup backup : candidates) {
             try {
                 files.verify(backup);
