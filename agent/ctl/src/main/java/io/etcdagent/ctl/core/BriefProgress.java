@@ -12,7 +12,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reduces the progress of a restart to what an operator would have done by hand. JSON and {@code operations ID} show
+ * Reduces the progress of a restart to what an operator would have done by hand. JSON and {@code history ID} show
  * everything.
  */
 public final class BriefProgress {

@@ -114,7 +114,7 @@ final class Timeline {
         boolean onlyChecked = operation.state() == OperationState.SUCCEEDED && operation.phase() == Phase.CHECK;
         return new Row(
                 start,
-                formatDuration(Duration.between(start, source.align(operation.endedAt()))
+                formatRounded(Duration.between(start, source.align(operation.endedAt()))
                         .toMillis()),
                 operation.kind().wireName() + " "
                         + OperationRunner.color(operation.state())
@@ -148,7 +148,7 @@ final class Timeline {
         }
         return new Row(
                 reports.get(0).start(),
-                longest.kind() == IncidentKind.ELECTION ? "-" : formatDuration(longest.durationMillis()),
+                longest.kind() == IncidentKind.ELECTION ? "-" : formatRounded(longest.durationMillis()),
                 Color.RED.apply(longest.kind().wireName())
                         + Text.prefixed(": ", String.join(", ", longest.members()))
                         + (longest.count() > 1 ? " (" + longest.count() + " times)" : "")
@@ -158,7 +158,7 @@ final class Timeline {
 
     /** Returns the line for {@code health}. It leaves out the member's name if only that keeps it from fitting. */
     static List<String> formatLast(LastIncident incident, String command, int columns) {
-        String end = ", " + formatDuration(incident.ageMillis()) + " ago. See: " + command;
+        String end = ", " + formatRounded(incident.ageMillis()) + " ago. See: " + command;
         String named = summarize(incident, String.join(", ", incident.members())) + end;
         String unnamed = summarize(incident, "member") + end;
         boolean shorten = !Paragraph.fits(named, columns) && Paragraph.fits(unnamed, columns);
@@ -168,7 +168,7 @@ final class Timeline {
     private static String summarize(LastIncident incident, String member) {
         boolean repeated = incident.count() > 1;
         String times = repeated ? " " + incident.count() + " times" : "";
-        String extent = repeated ? times : " for " + formatDuration(incident.durationMillis());
+        String extent = repeated ? times : " for " + formatRounded(incident.durationMillis());
         String summary = switch (incident.kind()) {
             case NO_QUORUM -> "no quorum" + extent;
             case MEMBER_DOWN -> member + " down" + extent;
@@ -181,7 +181,8 @@ final class Timeline {
         return "Last incident: " + summary;
     }
 
-    private static String formatDuration(long millis) {
+    /** Formats a duration in one unit, because an incident is timed only by the health checks around it. */
+    private static String formatRounded(long millis) {
         Duration duration = Duration.ofMillis(Math.max(0, millis));
         if (duration.toSeconds() < 100) {
             return duration.toSeconds() + " s";

@@ -145,7 +145,7 @@ final class QuorumRows extends Rows {
                 .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
                 .toList();
         Step first = missing.isEmpty()
-                ? Step.here("The members run, but the cause was not found. To read etcd's log", Control.LOG)
+                ? Step.here("The other members run, but the cause was not found. To read etcd's log", Control.LOG)
                 : bringBack(hosts(missing));
         return silent.isEmpty()
                 ? Plan.of(RepairAction.FIX_MANUALLY, first)

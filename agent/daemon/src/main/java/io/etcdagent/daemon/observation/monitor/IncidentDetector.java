@@ -52,7 +52,7 @@ final class IncidentDetector {
     private static final Set<Symptom> REPETITIONS =
             Set.of(Symptom.DOWN, Symptom.CRASHING, Symptom.FLAPPING, Symptom.ELECTIONS);
 
-    /** A leader, and when it was seen. */
+    /** A leader, and when it was observed. */
     record Leadership(Member leader, long term, Instant time, long nanos) {}
 
     record Election(Leadership before, Leadership after) {
