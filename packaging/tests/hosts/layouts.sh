@@ -59,7 +59,12 @@ scenario_rescue_with_settings_from_other_unit() {
     clear_breakpoint "$victim"
     remove_drop_ins "$victim" etcd-agent-rescue.timer etcd.service
     on_host "$victim" systemctl unmask --runtime -q etcd-agent.service
-    assert on_host "$victim" systemctl start etcd-agent.service && wait_for_background && assert await_idle_cluster &&
+    assert on_host "$victim" systemctl start etcd-agent.service && wait_for_background && assert await_idle_cluster || return 1
+
+    # A hook that restarts the other unit applies a change of its template.
+    assert on_host "$victim" sh -c 'echo ETCD_MAX_SNAPSHOTS=7 >>/etc/etcd/template' &&
+        assert exits_with 0 ctl "$victim" restart -- systemctl restart etcd-settings &&
+        assert on_host "$victim" grep -qzx ETCD_MAX_SNAPSHOTS=7 "/proc/$(main_pid "$victim" etcd)/environ" &&
         assert switch_layout environment_file
 }
 
