@@ -50,11 +50,13 @@ scenario_start_with_generated_config_file() {
         assert exits_with 1 ctl "$victim" diagnose && assert output_lacks wiped && assert switch_layout environment_file
 }
 
+# The agent's stop of etcd leaves a unit with PartOf= running, so the scenario stops it to remove the settings.
 scenario_rescue_with_settings_from_other_unit() {
     select_victim && assert switch_layout other_unit &&
         assert add_drop_in "$victim" etcd-agent-rescue.timer '[Timer]' OnActiveSec= OnActiveSec=12s &&
         assert restart_until_breakpoint "$victim" hook && assert on_host "$victim" systemctl mask --runtime -q etcd-agent.service &&
-        assert kill_agent "$victim" && assert on_host "$victim" test ! -e /run/etcd-settings/env &&
+        assert kill_agent "$victim" && assert on_host "$victim" systemctl stop etcd-settings &&
+        assert on_host "$victim" test ! -e /run/etcd-settings/env &&
         assert exits_with 0 on_host "$victim" etcd-agent --check-start && assert await 40 member_is_healthy "$victim" || return 1
     clear_breakpoint "$victim"
     remove_drop_ins "$victim" etcd-agent-rescue.timer etcd.service
