@@ -26,6 +26,7 @@ scenario_kubeadm_refusals() {
 scenario_kubeadm_stray_manifest() {
     expected_down=(host2)
     assert on_host host2 cp "$etcd_manifest" /etc/kubernetes/manifests/.etcd.yaml.swp && assert has_no_warning host2 &&
+        assert exits_with 0 on_host host2 etcd-agent --check-config && assert output_lacks 'kubelet may run' &&
         assert on_host host2 cp "$etcd_manifest" "$etcd_manifest.bak" && mentions host2 'kubelet may run .*etcd.yaml.bak' &&
         assert run_printed host2 'mv --backup' && assert on_host host2 rm /etc/kubernetes/manifests/.etcd.yaml.swp &&
         assert stop_pod host2 && assert start_pod host2
