@@ -39,7 +39,7 @@ scenario_switch_between_debs() {
     for runtime in jvm native; do
         [ "$runtime" = jvm ] && replaced=etcd-agent || replaced=etcd-agent-jvm
         assert switch_deb host3 "$runtime" && assert exits_with 0 on_host host3 dpkg --purge "$replaced" &&
-            assert agent_runs_on host3 "$runtime" && assert exits_with 0 ctl host3 operations && assert await 180 guard_is_active host3 &&
+            assert agent_runs_on host3 "$runtime" && assert exits_with 0 ctl host3 history && assert await 180 guard_is_active host3 &&
             assert on_host host3 test -e /var/lib/etcd-agent/marker -a -e /etc/default/etcd-agent || return 1
         assert on_host host3 systemctl -q is-enabled etcd-agent && assert on_host host3 systemctl -q is-enabled etcd-agent-guard || return 1
     done
