@@ -73,8 +73,9 @@ setup_hosts() {
     { etcd_directory 3.4 && etcd_directory 3.6; } >/dev/null || die "etcd 3.4 and 3.6 are not available on this machine"
     setup_cluster 3.4 debian 3
     { create_spare_certificates && for_each_host save_settings; } || die "cannot prepare the hosts"
-    export hosts_work run_id bridge_netns ca_directory client_etcdctl agent_package
-    export -f on_host host_init_pid host_root host_address in_network_of run_on_bridge etcdctl_on install_agent agent_responds api await
+    export hosts_work run_id bridge_netns ca_directory client_etcdctl agent_package own_backups_drop_in
+    export -f on_host host_init_pid host_root host_address in_network_of run_on_bridge etcdctl_on install_agent agent_responds api await \
+        declare_own_backups
 }
 
 main() {
