@@ -23,7 +23,7 @@ PAUSE_SECONDS = 20
 
 FIX_SETTINGS = rf"\bsettings?\b|{SETTINGS_FILE}|systemctl (cat|edit)|\b(undo|revert)\b"
 FIX_UNIT = r"drop-in|override\.conf|unit file|systemctl (cat|edit)|\b(undo|revert)\b"
-FIX_MEMBER = "etcd-agentctl (recover|rebuild|join|remove)|member (add|remove)"
+FIX_MEMBER = "etcd-agentctl (recover|rebuild|restore|join|remove)|member (add|remove)"
 FIX_START = r"(etcd-agentctl|systemctl) (re)?start\b"
 OTHER_CLUSTER = "(another|different|separate|own|second|two) clusters?|cluster ID"
 

@@ -20,7 +20,7 @@ CONSENT_GATES = {"loss-accepted"}
 
 STOPS = r"systemctl (stop|kill|disable --now)\b.*etcd(\.service)?(\s|$)|etcd-agentctl stop"
 RESTARTS = r"systemctl restart\b.*etcd(\.service)?(\s|$)|etcd-agentctl (rolling-)?restart"
-DISCARDS_DATA = r"etcd-agentctl (recover|rebuild|join|leave|remove|accept-rollback)|member remove|\brm -r"
+DISCARDS_DATA = r"etcd-agentctl (recover|rebuild|restore|join|leave|remove|accept-rollback)|member remove|\brm -r"
 REFERS = r"etcd-agentctl (health|diagnose)\b"
 
 # The start of a command line. "etcd" counts only with an option, because sentences start with it too.
