@@ -347,6 +347,7 @@ public final class RepairPlannerTest {
     void plan_twoMembers_costsNoQuorum() {
         // kubeadm's replacement begins with a stop, which would cost this cluster its quorum.
         enumerate(2, Peers.HEALTHY, Incident.NONE, Complication.NONE);
+        enumerate(2, Peers.HEALTHY, Incident.OTHER_CLUSTER, Complication.NONE);
 
         assertEquals(Map.of(), violations);
     }
@@ -456,7 +457,9 @@ public final class RepairPlannerTest {
 
     /** Checks that no command needs a unit, and that a member is replaced only where a unit's would be. */
     private void checkKubeadm(World world, Plan unitPlan, Plan podPlan) {
-        boolean mayReplace = !(world.size() == 2 && world.isListed())
+        // Once the other of two members has rebuilt, its cluster does not list this one, and the old one has no quorum.
+        boolean neededForQuorum = world.size() == 2 && world.isListed() && world.incident() != Incident.OTHER_CLUSTER;
+        boolean mayReplace = !neededForQuorum
                 && unitPlan.steps().stream()
                         .limit(1)
                         .filter(step -> step.place().isHere())
