@@ -124,6 +124,7 @@ final class DataCheck {
         if (!nextStart.isComplete()) {
             return checkLastKnownLocation(nextStart, runningWal.orElse(configuredWal));
         }
+        runningWal.ifPresent(this::updateLastKnownWal);
         if (nextStart.usesHostCommand() && !isLocationPlausible(nextStart.settings(), cluster)) {
             PreflightFinding unusable = new PreflightFinding(
                     Kind.HOST_COMMAND_UNUSABLE,
@@ -262,6 +263,20 @@ final class DataCheck {
             save(expectedWal);
         }
         return Optional.of(expectedWal);
+    }
+
+    /**
+     * Keeps a saved location current while all settings are known. It would otherwise point to the former directory
+     * the next time that they are not.
+     */
+    private void updateLastKnownWal(Path runningWal) {
+        try {
+            if (lastKnownWal().isPresent()) {
+                locateWal(runningWal);
+            }
+        } catch (IOException e) {
+            log.debug("Cannot update the location of the WAL: {}", e.toString());
+        }
     }
 
     /** Checks the data of an etcd whose settings are not all known, where it was last found. */

@@ -890,6 +890,30 @@ final class HostPreflightIT {
         assertFindings(NOT_CHECKED, NO_DATA);
     }
 
+    @ParameterizedTest
+    @CsvSource({"true, true", "true, false", "false, false"})
+    void check_dataDirectoryChanged_lastKnownLocationFollowsRunningEtcd(boolean running, boolean formerRemains)
+            throws IOException {
+        Path former = Files.createSymbolicLink(directory.resolve("former"), member.dataDirectory());
+        command = "/bin/true run etcd";
+        variables.put("ETCD_DATA_DIR", former.toString());
+        assertFindings(NOT_CHECKED);
+
+        if (!formerRemains) {
+            Files.delete(former);
+        }
+        command = ETCD;
+        unitProperties = running ? "MainPID=" + member.pid() : "";
+        variables.put("ETCD_DATA_DIR", member.dataDirectory().toString());
+        assertFindings();
+
+        Files.deleteIfExists(former);
+        command = "/bin/true run etcd";
+        unitProperties = "";
+        variables.remove("ETCD_DATA_DIR");
+        assertEquals(!running, check(view).has(NO_DATA));
+    }
+
     @Test
     void check_pathHiddenBySandbox_isNotReportedMissing() throws IOException {
         sandboxedDirectories = List.of(Path.of("/hidden"), directory);
