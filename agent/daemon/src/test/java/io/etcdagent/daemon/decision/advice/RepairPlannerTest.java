@@ -82,6 +82,7 @@ import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 
 /** Plans for every consistent assessment of m1, and evaluates the real gates of each suggested command (S11). */
 public final class RepairPlannerTest {
@@ -362,6 +363,7 @@ public final class RepairPlannerTest {
 
     @Test
     @Tag("long")
+    @Timeout(600) // Takes four minutes on an idle CPU, which is too close to the default.
     void plan_anyAssessment_isAcceptedOrAsksForConsent() {
         for (Peers peers : Peers.values()) {
             for (Incident incident : Incident.values()) {
