@@ -124,7 +124,7 @@ final class DataCheck {
         if (!nextStart.isComplete()) {
             return checkLastKnownLocation(nextStart, runningWal.orElse(configuredWal));
         }
-        runningWal.ifPresent(this::updateLastKnownWal);
+        updateLastKnownWal(runningWal.orElse(configuredWal));
         if (nextStart.usesHostCommand() && !isLocationPlausible(nextStart.settings(), cluster)) {
             PreflightFinding unusable = new PreflightFinding(
                     Kind.HOST_COMMAND_UNUSABLE,
@@ -269,10 +269,10 @@ final class DataCheck {
      * Keeps a saved location current while all settings are known. It would otherwise point to the former directory
      * the next time that they are not.
      */
-    private void updateLastKnownWal(Path runningWal) {
+    private void updateLastKnownWal(Path currentWal) {
         try {
-            if (lastKnownWal().isPresent()) {
-                locateWal(runningWal);
+            if (lastKnownWal().filter(saved -> !saved.equals(currentWal)).isPresent() && hasWal(currentWal)) {
+                save(currentWal);
             }
         } catch (IOException e) {
             log.debug("Cannot update the location of the WAL: {}", e.toString());

@@ -184,7 +184,7 @@ public final class IncidentTracker {
         return !before.equals(confirmed().map(Entry::cause).toList());
     }
 
-    /** Discards an outage of the member that has only just begun, because its disruption record has become known. */
+    /** Discards the member's outage if it is very recent, because its disruption record has become known. */
     public void onMaintenance(String memberName, long nanos) {
         ongoing.removeIf(outage -> outage.confirmed()
                 && outage.entry().kind() == IncidentKind.MEMBER_DOWN

@@ -891,8 +891,8 @@ final class HostPreflightIT {
     }
 
     @ParameterizedTest
-    @CsvSource({"true, true", "true, false", "false, false"})
-    void check_dataDirectoryChanged_lastKnownLocationFollowsRunningEtcd(boolean running, boolean formerRemains)
+    @CsvSource({"true, true", "true, false", "false, true", "false, false"})
+    void check_dataDirectoryChanged_lastKnownLocationFollowsData(boolean running, boolean formerRemains)
             throws IOException {
         Path former = Files.createSymbolicLink(directory.resolve("former"), member.dataDirectory());
         command = "/bin/true run etcd";
@@ -911,7 +911,21 @@ final class HostPreflightIT {
         command = "/bin/true run etcd";
         unitProperties = "";
         variables.remove("ETCD_DATA_DIR");
-        assertEquals(!running, check(view).has(NO_DATA));
+        assertFindings(NOT_CHECKED);
+    }
+
+    @Test
+    void check_dataDirectoryMisspelled_keepsLastKnownLocation() throws IOException {
+        command = "/bin/true run etcd";
+        assertFindings(NOT_CHECKED);
+
+        command = ETCD;
+        variables.put("ETCD_DATA_DIR", directory.resolve("misspelled").toString());
+        assertTrue(check(view).has(NO_DATA));
+
+        command = "/bin/true run etcd";
+        variables.remove("ETCD_DATA_DIR");
+        assertFindings(NOT_CHECKED);
     }
 
     @Test
