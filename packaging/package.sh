@@ -15,7 +15,7 @@ usage: bash packaging/package.sh [--uncompressed] [native] [jvm] [deb] [rpm]
 Builds the project if necessary, and writes the packages to packaging/target. Without a runtime or a format, all runtimes
 or formats are built.
 
-  native           etcd-agent, with a native binary for x86-64-v3. The first build takes about 11 minutes and requires a
+  native           etcd-agent, with a native binary for x86-64-v3. The first build takes 11 to 15 minutes and requires a
                    JDK 25; see packaging/packages/native/README.md
   jvm              etcd-agent-jvm, which runs on the host's Java 17 or later, on x86-64 and arm64
   deb              a .deb, which requires dpkg-deb
