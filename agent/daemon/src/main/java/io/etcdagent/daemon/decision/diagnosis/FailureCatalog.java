@@ -214,7 +214,7 @@ final class FailureCatalog {
                     .nextStep(FailureCatalog::deleteImplausibleClaim)
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
-                    .logPatterns("state\\.commit \\d+ is out of range \\[", "cannot use none as id")
+                    .logPatterns("state\\.commit \\d+ is out of range \\[")
                     .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walInconsistent)
                     .describe("The WAL of {member} is inconsistent: entries that it records as committed are missing.")
@@ -227,6 +227,7 @@ final class FailureCatalog {
                     .logPatterns("(?:read wal|WAL) error \\(.*\\) (?:and )?cannot be repaired")
                     .logPatterns("wal: max entry size limit exceeded")
                     .logPatterns("wal: slice bounds out of range")
+                    .logPatterns("cannot use none as id")
                     .logPatterns("^(?:discovery failed: )?(?:proto: |unexpected EOF)")
                     .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walCorrupt)

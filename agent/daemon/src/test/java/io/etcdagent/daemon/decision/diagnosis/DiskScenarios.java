@@ -57,10 +57,12 @@ final class DiskScenarios {
                         "data-wiped-new",
                         DiskScenarios::wipe,
                         exits(1, "has already been bootstrapped").diagnosedAsRecoverable(DiagnosisId.WIPED)),
-                FailureScenario.of(
-                        "wal-emptied",
-                        cluster -> corruptSegment(cluster, segment -> Files.write(segment, new byte[0])),
-                        exits(2, "cannot use none as id").diagnosedAsRecoverable(DiagnosisId.WAL_INCONSISTENT)),
+                withoutMetadata("wal-emptied", segment -> Files.write(segment, new byte[0])),
+                withoutMetadata("wal-zeroed", segment -> Files.write(segment, new byte[PAGE_SIZE])),
+                withoutMetadata(
+                        "wal-first-page-zeroed",
+                        segment -> Files.write(segment, new byte[PAGE_SIZE], StandardOpenOption.WRITE)),
+                withoutMetadata("wal-cut-in-metadata", DiskScenarios::truncateInMetadata),
                 FailureScenario.of(
                         "wal-bit-flipped",
                         cluster ->
@@ -149,6 +151,21 @@ final class DiskScenarios {
 
     private interface FileMutation {
         void apply(Path file) throws IOException;
+    }
+
+    /** Without the WAL's metadata record, etcd takes 0 for its member ID, which Raft rejects. */
+    private static FailureScenario withoutMetadata(String name, FileMutation mutation) {
+        return FailureScenario.of(
+                name,
+                cluster -> corruptSegment(cluster, mutation),
+                exits(2, "cannot use none as id").diagnosedAsRecoverable(DiagnosisId.WAL_CORRUPT));
+    }
+
+    /** The metadata follows a checksum record of 16 bytes. */
+    private static void truncateInMetadata(Path segment) throws IOException {
+        try (FileChannel channel = FileChannel.open(segment, StandardOpenOption.WRITE)) {
+            channel.truncate(30);
+        }
     }
 
     private static void corruptSegment(FaultyCluster cluster, FileMutation mutation) throws IOException {

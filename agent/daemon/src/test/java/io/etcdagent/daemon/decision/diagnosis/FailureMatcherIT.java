@@ -173,6 +173,10 @@ final class FailureMatcherIT {
         assertEquals(expected.id().wireName(), finding.id(), diagnosis::toString);
         assertEquals(expected.recoverable(), finding.recovery() == RecoveryAdvice.RECOMMENDED, finding.id());
         assertFalse(finding.reasons().isEmpty(), "no reasons");
+        long walFindings = diagnosis.findings().stream()
+                .filter(other -> other.id().startsWith("wal-"))
+                .count();
+        assertTrue(walFindings <= 1, () -> "the log and the disk name different causes: " + diagnosis);
         if (expected.quotesLog()) {
             String line = Objects.requireNonNull(finding.evidence(), "no log line quoted");
             assertTrue(outcome.outputPattern().matcher(line).find(), () -> "unexpected log line quoted: " + line);
