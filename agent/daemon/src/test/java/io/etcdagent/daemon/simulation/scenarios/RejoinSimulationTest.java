@@ -54,9 +54,10 @@ class RejoinSimulationTest {
                 write(host, missedWrites);
             }
             fixture.settle();
+            // Both at once, because a remaining quorum could append entries and leave the host behind the source.
             host.powerOff();
-            fixture.settle();
             third.powerOff();
+            fixture.settle();
             kept.powerOn();
             fixture.settle();
             run(kept, withConsent(OperationRequest.of(OperationKind.REBUILD)), OperationState.SUCCEEDED);
@@ -122,7 +123,7 @@ class RejoinSimulationTest {
     }
 
     @Test
-    void join_survivorNotNewerThanSource_needsNoConsent() {
+    void join_survivorEqualToSource_needsNoConsent() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.rebuild(0);
@@ -131,6 +132,19 @@ class RejoinSimulationTest {
             assertFalse(cluster.run(cluster.host, cluster.join, OperationState.SUCCEEDED)
                     .message()
                     .contains("rm -r"));
+        });
+    }
+
+    /** A shorter log cannot be told from that of a cluster that has bootstrapped the same ID again. */
+    @Test
+    void join_survivorBehindSource_needsConsent() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.fixture.settle();
+            cluster.host.powerOff();
+            cluster.rebuild(0);
+            cluster.assertJoinAsksForConsent();
+            cluster.run(cluster.host, withConsent(cluster.join), OperationState.SUCCEEDED);
         });
     }
 
