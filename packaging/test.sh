@@ -11,7 +11,7 @@ usage: bash packaging/test.sh [--ci | --all]
        bash packaging/test.sh --list
 
 Installs missing tools, builds everything, and runs the unit tests, the simulation, and the tests with a real etcd 3.5.
-Only the installation needs privileges. The first run takes 10 to 15 minutes on two CPUs.
+Only the installation needs privileges. The first run takes 15 to 20 minutes on two CPUs.
 
   --ci         then run the static checks, and the JVM package on test hosts with a real systemd. That takes about as
                long again.
