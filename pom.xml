@@ -23,6 +23,7 @@
     <module>agent/datadir</module>
     <module>agent/daemon</module>
     <module>agent/ctl</module>
+    <module>agent/simulation</module>
     <module>packaging</module>
   </modules>
 

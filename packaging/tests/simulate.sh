@@ -90,7 +90,7 @@ run_workers() {
 main() {
     local runner=io.etcdagent.daemon.simulation.scenarios.DisasterRunner mode=run first=0 count=100000 jobs classpath directory java status=0
     jobs=$(nproc)
-    classpath=$(join_paths "$root"/agent/{daemon,datadir}/target/test-classes "$root"/agent/testkit/target/classes \
+    classpath=$(join_paths "$root"/agent/{simulation,daemon,datadir}/target/test-classes "$root"/agent/testkit/target/classes \
         "$root"/packaging/target/image/lib/*.jar)
     while [ $# -gt 1 ]; do
         case $1 in

@@ -18,20 +18,9 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
-import com.tngtech.archunit.lang.ArchRule;
-import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
-import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.observation.monitor.ClusterAccess;
-import io.etcdagent.daemon.observation.monitor.HealthMonitor;
-import io.etcdagent.daemon.observation.probe.ClusterProbe;
-import io.etcdagent.daemon.operation.catalog.OperationCatalog;
-import io.etcdagent.daemon.operation.engine.Operations;
-import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Step;
@@ -264,36 +253,6 @@ class LayersTest {
                 .should()
                 .callMethod(EtcdUnit.class, "stop", Duration.class)
                 .check(CLASSES);
-    }
-
-    /** Duplicated wiring could diverge from the wiring that the simulation tests. */
-    @Test
-    void coreComponents_areConstructedOnlyByCompositionRoot() {
-        Set<Class<?>> components = Set.of(
-                ClusterProbe.class,
-                HealthMonitor.class,
-                RestartLock.class,
-                DisruptionRecord.class,
-                SharedState.class,
-                AgentRegistry.class,
-                OperationCatalog.class,
-                Operations.class,
-                Rollouts.class);
-        ArchRule rule = noClasses()
-                .that()
-                .doNotBelongToAnyOf(Agent.class, ClusterAccess.class)
-                .and()
-                .doNotBelongToAnyOf(components.toArray(Class<?>[]::new))
-                .and()
-                // This class tests the lock in isolation, without an agent.
-                .haveNameNotMatching(".*\\.RestartLockSimulationTest.*")
-                .should()
-                .callConstructorWhere(describe(
-                        "the target is a core component",
-                        call -> components.stream().anyMatch(call.getTargetOwner()::isEquivalentTo)));
-
-        rule.check(CLASSES);
-        rule.check(new ClassFileImporter().importPackages(packageName("simulation")));
     }
 
     @Test

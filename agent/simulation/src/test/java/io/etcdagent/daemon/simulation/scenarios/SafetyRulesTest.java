@@ -43,7 +43,7 @@ import org.junit.jupiter.api.io.TempDir;
 class SafetyRulesTest {
 
     /** Relative to the module directory, which is the working directory of the tests. */
-    private static final Path SOURCE_ROOT = Path.of("src/main/java/io/etcdagent/daemon");
+    private static final Path SOURCE_ROOT = Path.of("../daemon/src/main/java/io/etcdagent/daemon");
 
     private static final int MAX_SCHEDULES = Integer.getInteger("simulation.runs", 2_000);
 
