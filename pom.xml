@@ -24,6 +24,7 @@
     <module>agent/daemon</module>
     <module>agent/ctl</module>
     <module>agent/simulation</module>
+    <module>agent/demo</module>
     <module>packaging</module>
   </modules>
 
@@ -230,6 +231,11 @@
       <dependency>
         <groupId>io.etcdagent</groupId>
         <artifactId>etcd-agent-ctl</artifactId>
+        <version>${project.version}</version>
+      </dependency>
+      <dependency>
+        <groupId>io.etcdagent</groupId>
+        <artifactId>etcd-agent-demo</artifactId>
         <version>${project.version}</version>
       </dependency>
     </dependencies>

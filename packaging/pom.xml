@@ -11,7 +11,7 @@
   </parent>
   <artifactId>etcd-agent-packaging</artifactId>
   <name>etcd-agent: packaging</name>
-  <description>The .deb and .rpm packages, the quickstart, host tests and benchmarks.</description>
+  <description>The .deb and .rpm packages, host tests and benchmarks.</description>
 
   <dependencies>
     <dependency>
@@ -49,19 +49,16 @@
       <groupId>io.etcdagent</groupId>
       <artifactId>etcd-agent-ctl</artifactId>
     </dependency>
-    <!-- "provided" keeps it out of the image. The daemon already has all of its dependencies. -->
+    <!-- "provided" keeps these two out of the packages. The daemon already has all of their dependencies. -->
     <dependency>
       <groupId>io.etcdagent</groupId>
       <artifactId>etcd-agent-testkit</artifactId>
       <scope>provided</scope>
     </dependency>
-    <!-- For ChildProcessMain, with which the quickstart runs agents without systemd. -->
     <dependency>
       <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-daemon</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
+      <artifactId>etcd-agent-demo</artifactId>
+      <scope>provided</scope>
     </dependency>
   </dependencies>
 
@@ -89,35 +86,6 @@
           </execution>
         </executions>
       </plugin>
-      <plugin>
-        <artifactId>maven-dependency-plugin</artifactId>
-        <executions>
-          <execution>
-            <id>quickstart-libraries</id>
-            <phase>package</phase>
-            <goals>
-              <goal>copy-dependencies</goal>
-            </goals>
-            <configuration>
-              <includeScope>provided</includeScope>
-              <includeArtifactIds>etcd-agent-testkit</includeArtifactIds>
-              <outputDirectory>${project.build.directory}/quickstart-lib</outputDirectory>
-            </configuration>
-          </execution>
-          <execution>
-            <id>quickstart-agent</id>
-            <phase>package</phase>
-            <goals>
-              <goal>copy-dependencies</goal>
-            </goals>
-            <configuration>
-              <includeArtifactIds>etcd-agent-daemon</includeArtifactIds>
-              <includeClassifiers>tests</includeClassifiers>
-              <outputDirectory>${project.build.directory}/quickstart-lib</outputDirectory>
-            </configuration>
-          </execution>
-        </executions>
-      </plugin>
     </plugins>
   </build>
 
@@ -138,6 +106,14 @@
           <groupId>io.etcdagent</groupId>
           <artifactId>etcd-agent-datadir</artifactId>
         </dependency>
+        <!-- For the lines that its tests have run. -->
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-simulation</artifactId>
+          <version>${project.version}</version>
+          <type>pom</type>
+          <scope>test</scope>
+        </dependency>
       </dependencies>
       <build>
         <plugins>
@@ -154,6 +130,8 @@
                 <configuration>
                   <excludes>
                     <exclude>io/etcdagent/testkit/**</exclude>
+                    <exclude>io/etcdagent/demo/**</exclude>
+                    <exclude>**/ChildProcess*</exclude>
                     <exclude>**/*JsonAdapter.class</exclude>
                   </excludes>
                 </configuration>

@@ -56,7 +56,7 @@ stop() {
 # start MEMBERS [keep]: runs the cluster in a temporary directory. When this shell exits for any reason, kills all
 # processes and deletes the directory, unless it contains a file named "kept".
 start() {
-    local target=$root/packaging/target
+    local image=$root/packaging/target/image
     work=$(mktemp -d "${TMPDIR:-/tmp}/etcd-agent-XXXXXX")
     work=$(cd "$work" && pwd -P)
     trap '[ -e "$work/kept" ] || destroy_cluster "$work"' EXIT
@@ -66,8 +66,7 @@ start() {
     # shellcheck disable=SC2046 # split into options
     TMPDIR=$work ETCD_AGENT_TEST_ETCD_BIN=$etcd "$JAVA_HOME/bin/java" $(java_options) -XX:+UseSerialGC -Xmx512m \
         -XX:TieredStopAtLevel=1 -XX:-UsePerfData -Djava.io.tmpdir="$work" \
-        -cp "$target/classes:$target/image/lib/*:$target/quickstart-lib/*" io.etcdagent.packaging.quickstart.Quickstart \
-        "$target/image" "$@"
+        -cp "$image/lib/*:$image/demo/*" io.etcdagent.demo.Quickstart "$image" "$@"
 }
 
 # cluster_pids DIRECTORY: prints the PIDs of the processes whose TMPDIR or ETCD_DATA_DIR refers to the directory. Errors

@@ -414,14 +414,14 @@ image_is_current() {
     local stamp=$root/packaging/target/built
     [ -x "$root/packaging/target/image/bin/etcd-agent" ] && [ -e "$stamp" ] &&
         [ -z "$(find "$root" \( -name target -o -name .git \) -prune -o \
-            \( -name pom.xml -o -path '*/src/main/*' -o -path '*/src/image/*' -o -path '*/daemon/src/test/*' \) -newer "$stamp" -print -quit)" ]
+            \( -name pom.xml -o -path '*/src/main/*' -o -path '*/src/image/*' \) -newer "$stamp" -print -quit)" ]
 }
 
 # build ARGUMENT…: runs Maven with these arguments, skipping the tests.
 build() {
     log "Building etcd-agent, which takes about a minute"
     # Maven only adds to these directories, so the jars of another version would stay on the class path.
-    rm -rf "$root"/packaging/target/{built,image,quickstart-lib}
+    rm -rf "$root"/packaging/target/{built,image}
     (set -o pipefail && maven -T 1C -DskipTests "$@" | print_build_progress) || die "the build failed"
     touch "$root/packaging/target/built"
 }

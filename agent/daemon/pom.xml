@@ -175,7 +175,26 @@
   <build>
     <plugins>
       <plugin>
-        <!-- The quickstart and the tests of other modules run agents without systemd (ChildProcessMain). -->
+        <!-- The tests run agents without systemd, as agent/demo does. That module depends on this one, and Maven allows
+             no cycle, even in the scope "test". So its ChildProcess classes are compiled with the tests too. -->
+        <artifactId>maven-compiler-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>default-testCompile</id>
+            <configuration>
+              <compileSourceRoots>
+                <root>${project.build.testSourceDirectory}</root>
+                <root>${project.basedir}/../demo/src/main/java</root>
+              </compileSourceRoots>
+              <testIncludes>
+                <include>io/etcdagent/daemon/**/*.java</include>
+              </testIncludes>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <!-- The tests of etcd-agentctl and the simulation reuse the fixtures. -->
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
           <execution>

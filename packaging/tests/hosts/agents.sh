@@ -199,8 +199,8 @@ start_observer() {
     (
         # shellcheck disable=SC2046 # split into options
         exec ip netns exec "$bridge_netns" "$JAVA_HOME/bin/java" $(java_options) -XX:+UseSerialGC -Xmx256m -XX:-UsePerfData \
-            -XX:TieredStopAtLevel=1 -cp "$root/packaging/target/classes:$root/packaging/target/image/lib/*:$root/packaging/target/quickstart-lib/*" \
-            io.etcdagent.packaging.quickstart.HostObserver "$ca_directory" "$hosts_work/members" "${all_addresses[@]}"
+            -XX:TieredStopAtLevel=1 -cp "$root/packaging/target/classes:$root/packaging/target/image/lib/*:$root/packaging/target/image/demo/*" \
+            io.etcdagent.packaging.hosts.HostObserver "$ca_directory" "$hosts_work/members" "${all_addresses[@]}"
     ) <"$hosts_work/observer.in" >"$hosts_work/observer.out" 2>"$hosts_work/observer.err" &
     observer_pid=$!
     exec 8>"$hosts_work/observer.in" 9<"$hosts_work/observer.out"

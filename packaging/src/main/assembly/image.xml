@@ -33,5 +33,16 @@
       <useProjectArtifact>false</useProjectArtifact>
       <fileMode>0644</fileMode>
     </dependencySet>
+    <!-- For the quickstart and the host tests. The packages contain only lib. -->
+    <dependencySet>
+      <outputDirectory>demo</outputDirectory>
+      <scope>provided</scope>
+      <includes>
+        <include>io.etcdagent:etcd-agent-demo</include>
+        <include>io.etcdagent:etcd-agent-testkit</include>
+      </includes>
+      <useProjectArtifact>false</useProjectArtifact>
+      <fileMode>0644</fileMode>
+    </dependencySet>
   </dependencySets>
 </assembly>

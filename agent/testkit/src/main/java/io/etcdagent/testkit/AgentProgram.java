@@ -21,7 +21,7 @@ public record AgentProgram(String mainClass, Map<String, String> environment, Li
         this(mainClass, environment, List.of());
     }
 
-    /** Returns the agent that runs etcd as a child process. Requires the daemon's test jar on the class path. */
+    /** Returns the agent that runs etcd as a child process. The class is in {@code agent/demo}. */
     public static AgentProgram defaults() {
         return new AgentProgram("io.etcdagent.daemon.ChildProcessMain", Map.of());
     }

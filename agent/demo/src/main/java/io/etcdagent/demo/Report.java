@@ -1,4 +1,4 @@
-package io.etcdagent.packaging.quickstart;
+package io.etcdagent.demo;
 
 import io.etcdagent.testkit.Outage;
 import java.time.Duration;

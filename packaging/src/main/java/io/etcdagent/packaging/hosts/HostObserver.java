@@ -1,4 +1,4 @@
-package io.etcdagent.packaging.quickstart;
+package io.etcdagent.packaging.hosts;
 
 import io.etcdagent.testkit.ClusterIdObserver;
 import io.etcdagent.testkit.Outage;

@@ -1,4 +1,4 @@
-package io.etcdagent.packaging.quickstart;
+package io.etcdagent.demo;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
