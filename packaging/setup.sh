@@ -401,12 +401,12 @@ private_sources() {
 
 # --- JVM image -----------------------------------------------------------------------------------
 
-# Builds the image, unless it is newer than all its sources. Only one build runs at a time.
+# Builds the image without compiling any test, unless it is newer than all its sources. Only one build runs at a time.
 build_image() {
     mkdir -p "$cache"
     (
         flock 9
-        image_is_current || build package
+        image_is_current || build package -Dmaven.test.skip
     ) 9>"$cache/build.lock"
 }
 
@@ -417,7 +417,7 @@ image_is_current() {
             \( -name pom.xml -o -path '*/src/main/*' -o -path '*/src/image/*' \) -newer "$stamp" -print -quit)" ]
 }
 
-# build ARGUMENT…: runs Maven with these arguments, skipping the tests.
+# build ARGUMENT…: runs Maven with these arguments, without running the tests.
 build() {
     log "Building etcd-agent, which takes about a minute"
     # Maven only adds to these directories, so the jars of another version would stay on the class path.

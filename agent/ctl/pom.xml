@@ -30,39 +30,6 @@
       <groupId>info.picocli</groupId>
       <artifactId>picocli</artifactId>
     </dependency>
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-protocol</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-datadir</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <!-- The golden files are recorded from real agents. -->
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-testkit</artifactId>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-daemon</artifactId>
-      <version>${project.version}</version>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-daemon</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
   </dependencies>
 
   <build>
@@ -81,4 +48,51 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <profile>
+      <!-- A build with -Dmaven.test.skip creates no test jars, so it must not ask for them. -->
+      <id>test-dependencies</id>
+      <activation>
+        <property>
+          <name>!maven.test.skip</name>
+        </property>
+      </activation>
+      <dependencies>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-protocol</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-datadir</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <!-- The golden files are recorded from real agents. -->
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-testkit</artifactId>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-daemon</artifactId>
+          <version>${project.version}</version>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-daemon</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>

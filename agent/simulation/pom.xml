@@ -30,35 +30,6 @@
       <artifactId>etcd-agent-testkit</artifactId>
       <scope>test</scope>
     </dependency>
-    <!-- The fixtures of other modules' tests, such as the writers of etcd's file formats. -->
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-protocol</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-datadir</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-daemon</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
-    <dependency>
-      <groupId>io.etcdagent</groupId>
-      <artifactId>etcd-agent-ctl</artifactId>
-      <version>${project.version}</version>
-      <type>test-jar</type>
-      <scope>test</scope>
-    </dependency>
     <dependency>
       <groupId>com.tngtech.archunit</groupId>
       <artifactId>archunit</artifactId>
@@ -83,4 +54,47 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <profile>
+      <!-- A build with -Dmaven.test.skip creates no test jars, so it must not ask for them. -->
+      <id>test-dependencies</id>
+      <activation>
+        <property>
+          <name>!maven.test.skip</name>
+        </property>
+      </activation>
+      <dependencies>
+        <!-- The fixtures of other modules' tests, such as the writers of etcd's file formats. -->
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-protocol</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-datadir</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-daemon</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+        <dependency>
+          <groupId>io.etcdagent</groupId>
+          <artifactId>etcd-agent-ctl</artifactId>
+          <version>${project.version}</version>
+          <type>test-jar</type>
+          <scope>test</scope>
+        </dependency>
+      </dependencies>
+    </profile>
+  </profiles>
 </project>
