@@ -19,7 +19,6 @@ create_tree() {
     "install_$1_program"
     install_commands
     install_units
-    install_compatibility_links
     install_docs
     install_monitoring
     install_generated_files
@@ -87,17 +86,6 @@ install_units() {
     install_file 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README
     install_file 0644 "$sources/backup.d/README" /etc/etcd-agent/backup.d/README
     install_file 0755 "$sources/backup.d/rehearsal" /etc/etcd-agent/backup.d/rehearsal
-}
-
-# Links the paths of 0.3.0 to the programs. They are still used by the units that systemd has loaded during an upgrade,
-# by operators' drop-ins and hooks, by the Ansible role, and by the postrm of 0.3.0, which would otherwise purge the
-# state of its replacement. Each file has its own link, because dpkg and rpm do not replace a directory with a link.
-install_compatibility_links() {
-    local name
-    mkdir -p "$tree/usr/lib/etcd-agent"
-    for name in etcd-agent{,-adapt,-guard,-helper,-check-hook,-hook-version}; do
-        ln -s "../../libexec/etcd-agent/$name" "$tree/usr/lib/etcd-agent/$name"
-    done
 }
 
 install_docs() {

@@ -74,7 +74,6 @@ install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../d
 /usr/bin/*
 /usr/sbin/*
 /usr/libexec/etcd-agent
-/usr/lib/etcd-agent
 /usr/lib/systemd/system/*
 /usr/lib/systemd/system-preset/*
 /usr/lib/sysusers.d/*

@@ -218,7 +218,7 @@ scenario_advice_return_from_finished_upgrade() {
     backup=$(on_host host1 sh -c 'ls -t /var/lib/etcd-agent/backups/*.db | head -n 1')
     playbook_upgrade && assert await 60 etcd_has_logged host2 '"cluster-version":"3.5"' && assert for_each_host kill_etcd &&
         assert for_each_host prepare_old_version &&
-        consent=host1,host2,host3 run_on_terminal host1 "etcd-agentctl rebuild --backup $backup" || return 1
+        consent=host1,host2,host3 run_on_terminal host1 "etcd-agentctl restore $backup" || return 1
     consent=host2 run_printed_step host2 'ctl join' && assert prints_step 'ctl join' host3 health && assert output_lacks 'Install etcd' &&
         assert prints_step 'ctl join' host3 diagnose && assert output_contains 'has replaced it' && consent=host3 run_printed_step host3 &&
         assert restore_cluster_state && assert all_members_run "$(release 3.4)"

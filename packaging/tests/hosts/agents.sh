@@ -101,11 +101,9 @@ install_agent() {
 # setting overrides it.
 own_backups_drop_in=/etc/systemd/system/etcd-.service.d/00-own-backups.conf
 
-# declare_own_backups HOST: silences the warning that no backup is scheduled. Releases before 0.4.0 reject the value.
+# declare_own_backups HOST: silences the warning that no backup is scheduled.
 declare_own_backups() {
-    local value=off
-    [[ ${agent_package##*/} != *_0.[123].* ]] || value=
-    printf '[Service]\nEnvironment=ETCD_AGENT_BACKUP_INTERVAL=%s\n' "$value" | install -D -m 0644 /dev/stdin "$(host_root "$1")$own_backups_drop_in"
+    printf '[Service]\nEnvironment=ETCD_AGENT_BACKUP_INTERVAL=off\n' | install -D -m 0644 /dev/stdin "$(host_root "$1")$own_backups_drop_in"
 }
 
 # install_cluster_key HOST: installs the key that rollouts with a hook or a reboot require.

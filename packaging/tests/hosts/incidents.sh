@@ -291,9 +291,9 @@ scenario_incident_forged_finding() {
     local key
     key=/etcd-agent/findings/$(member_id host3)
     assert on_host host3 systemctl stop etcd-agent && assert etcdctl_with_long_timeout host1 put "$key" \
-        '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"rolled-back","action":"recover","since":0}' >/dev/null &&
+        '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"rolled-back","action":"recover","since":0,"items":[],"others":[]}' >/dev/null &&
         assert exits_with 0 ctl host1 health && assert on_host host3 systemctl stop etcd && assert etcdctl_with_long_timeout host1 put "$key" \
-        '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"run-reboot","action":"rebuild","since":0}' >/dev/null &&
+        '{"version":1,"symptom":"down","peers":[],"value":0,"detail":"run-reboot","action":"rebuild","since":0,"items":[],"others":[]}' >/dev/null &&
         names_cause host1 'host3 is down because etcd has exited with an error' && assert output_lacks reboot && assert output_lacks rebuild &&
         assert on_host host3 systemctl start etcd etcd-agent && ends_incident
 }

@@ -50,7 +50,7 @@ scenario_kubeadm_wrong_flag() {
         mentions "$victim" 'not defined: -snapshot-cuont.*last-good-manifest' && assert paste_steps "$victim"
 }
 
-# The saved manifest first has --force-new-cluster, as 0.3.0 kept it after a recovery. etcd never runs with that flag.
+# The saved manifest first has --force-new-cluster, which must not be offered. etcd never runs with that flag.
 scenario_kubeadm_undo_is_safe() {
     local saved=/var/lib/etcd-agent/last-good-manifest.yaml failed=/etc/kubernetes/etcd.yaml.failed step kubelet
     select_pod_victim && assert await 120 has_saved_manifest "$victim" && assert stop_agent "$victim" && assert misspell_pod_flag "$victim" &&

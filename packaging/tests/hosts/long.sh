@@ -398,7 +398,7 @@ scenario_rebuild_from_backup() {
     assert exits_with 0 ctl host1 backup now &&
         assert cp "$(find "$(host_root host1)$backup_directory" -name 'etcd-*.db' | sort | tail -n 1)" "$hosts_work/offsite.db" &&
         assert destroy_disks "${cluster_hosts[@]}" && assert install -m 0644 "$hosts_work/offsite.db" "$(host_root host1)/srv/" &&
-        assert rebuild --backup /srv/offsite.db && assert loss_matches_reported_revision && assert restore_cluster_state
+        assert rebuild /srv/offsite.db && assert loss_matches_reported_revision && assert restore_cluster_state
 }
 
 # The surviving member is still running, without a quorum, when its host joins the rebuilt cluster.
@@ -457,11 +457,12 @@ record_writes() {
 
 has_lines() { [ "$(wc -l <"$2")" -ge "$1" ]; }
 
-# rebuild OPTION…: runs the rebuild and the command that it prints. The hosts crashed under load, so any of them may have
-# writes that are lost.
+# rebuild [BACKUP]: runs the rebuild or the restore, and the command that it prints. The hosts crashed under load, so any
+# of them may have writes that are lost.
 rebuild() {
-    local name result
-    exits_with 0 ctl host1 rebuild --accept-loss "$(IFS=,; echo "${cluster_hosts[*]}")" --settle 0 "$@" || return 1
+    local name result subcommand=rebuild
+    [ $# -eq 0 ] || subcommand=restore
+    exits_with 0 ctl host1 "$subcommand" --accept-loss "$(IFS=,; echo "${cluster_hosts[*]}")" --settle 0 "$@" || return 1
     result=$output
     reported_revision=$(sed -n 's/.* restoring .* (revision \([0-9]*\), applied index .*/\1/p' <<<"$output")
     for name in "${cluster_hosts[@]:1}"; do

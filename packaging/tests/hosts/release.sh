@@ -23,7 +23,7 @@ scenario_release_unpacked_package() {
     assert enable_guard host1 || return 1
     # A downgrade, and then an upgrade.
     for file in "$PREVIOUS_PACKAGE" "$agent_package"; do
-        agent_package=$file declare_own_backups host1 && cp "$file" "$(host_root host1)/root/etcd-agent.deb" &&
+        cp "$file" "$(host_root host1)/root/etcd-agent.deb" &&
             assert exits_with 0 on_host host1 dpkg --unpack /root/etcd-agent.deb && assert guard_cancels_unsafe_restart host1 &&
             assert restarts_agent host1 exits_with 0 on_host host1 dpkg --configure --pending && assert await_idle_cluster || return 1
     done
@@ -51,9 +51,7 @@ upgrade_agent() {
     version=$(on_host "$1" etcd-agent --version)
     assert restarts_agent "$1" install_agent "$1" && assert [ "$(on_host "$1" etcd-agent --version)" != "$version" ] &&
         assert await_idle_cluster && assert guard_is_active "$1" && assert guard_cancels_unsafe_restart "$1" &&
-        assert await_idle_cluster && assert [ "$(etcd_pids)" = "$pids" ] && assert verify_report || return 1
-    # Copies of the example hook of 0.3.0 use this path.
-    assert on_host "$1" /usr/lib/etcd-agent/etcd-agent-check-hook /etc/etcd-agent/backup.d/rehearsal
+        assert await_idle_cluster && assert [ "$(etcd_pids)" = "$pids" ] && assert verify_report
 }
 
 # roll_and_recover HOST: restarts all members from this host, and then recovers its member.

@@ -13,6 +13,7 @@ info:
 
     Errors are returned as application/problem+json (RFC 9457). The meaning of a problem `type` never changes.
 
+    Before version 1.0, /v1 may change incompatibly, and the changelog says so. From then on, these rules apply.
     The API is versioned by path. Within /v1, a release may add routes, optional parameters, response fields, problem
     types, gates, and enum values. Existing elements keep their name, type and meaning, and a valid request stays valid.
     Incompatible changes are introduced under /v2, and /v1 is then served for at least one more release. Clients must
@@ -134,7 +135,7 @@ paths:
                   value: |
                     # HELP etcd_agent_build_info The version of this agent; always 1.
                     # TYPE etcd_agent_build_info gauge
-                    etcd_agent_build_info{version="0.2.0"} 1
+                    etcd_agent_build_info{version="0.5.0"} 1
                     # HELP etcd_agent_member_raft_lag_entries Number of entries by which the member lags the highest commit index.
                     # TYPE etcd_agent_member_raft_lag_entries gauge
                     etcd_agent_member_raft_lag_entries{member="etcd-1",member_id="7c37f7dc10558fae"} 0
@@ -289,7 +290,7 @@ paths:
       operationId: history
       x-role: observe
       summary: List the incidents that this node has seen, and its operations
-      description: Returns the last 100 incidents and 50 operations. Needs no quorum. Since 0.4.0.
+      description: Returns the last 100 incidents and 50 operations. Needs no quorum.
       responses:
         "200":
           description: The history.
@@ -937,7 +938,7 @@ components:
             - host-list: all hosts in one `--host`, and nothing else. The target has a placeholder.
           type: string
         actions:
-          description: The parts of the command, each of which runs only if the previous one has succeeded. Absent before 0.4.0.
+          description: The parts of the command, each of which runs only if the previous one has succeeded. Absent in some steps that another agent has passed on through etcd.
           type: array
           items: { $ref: "#/components/schemas/ActionView" }
 
@@ -1182,7 +1183,7 @@ components:
     CheckView:
       description: The result of a detailed health check.
       type: object
-      required: [id, state, message, unit, rationale]
+      required: [id, state, message, unit, rationale, next]
       properties:
         id:
           type: string
@@ -1194,9 +1195,8 @@ components:
         threshold: { type: number, format: double, description: The warning threshold. Absent if any occurrence is a warning. }
         unit: { type: string, examples: [percent, seconds, count] }
         rationale: { type: string, description: The rationale for the default threshold. }
-        remedy: { type: string, description: "The steps as one line, if there are any." }
         next:
-          description: What to do about the result. Absent before 0.4.0.
+          description: What to do about the result.
           type: array
           items: { $ref: "#/components/schemas/NextStep" }
 
@@ -1388,7 +1388,7 @@ components:
 
     DiagnosisReport:
       type: object
-      required: [memberId, memberName, host, healthy, summary, findings, logTail, skippedChecks, checkedAt, next]
+      required: [memberId, memberName, host, healthy, summary, findings, logTail, skippedChecks, checkedAt, action, next]
       properties:
         memberId: { type: string, description: Empty until the member has responded once. }
         memberName: { type: string }
@@ -1520,7 +1520,7 @@ components:
     AgentView:
       description: A live agent, as registered in etcd.
       type: object
-      required: [memberId, memberName, host, agentVersion, since]
+      required: [memberId, memberName, host, agentVersion, since, settings]
       properties:
         memberId: { type: string }
         memberName: { type: string }
@@ -1535,14 +1535,14 @@ components:
           additionalProperties: { type: string }
           description: |
             What should be equal on all hosts: guard, backup-interval, and etcd's heartbeat-interval, election-timeout,
-            quota-backend-bytes and client-cert-auth. Absent for an agent before 0.3.0. It has external-backups if the
+            quota-backend-bytes and client-cert-auth. It has external-backups if the
             backup interval is explicitly off.
         warnings:
           type: array
           items: { type: string }
           description: |
             The IDs of the checks that warn on its host. The other agents' health reports have them as reasons of the kind
-            check, with the impact warning. Absent if there are none, and for an agent before 0.4.0.
+            check, with the impact warning. Absent if there are none.
 
     OperationRequest:
       type: object
@@ -1757,13 +1757,13 @@ components:
     SourceView:
       description: The data that a rebuild on this host would use.
       type: object
-      required: [revision, unappliedWrites, clientUrls]
+      required: [revision, unappliedWrites, clientUrls, details]
       properties:
         revision: { type: integer, format: int64, description: "The revision of the member's data or of the backup, or 0 if it is unreadable." }
         unappliedWrites: { type: integer, format: int64, description: "The committed writes that are only in the member's WAL, which a rebuild loses." }
         clientUrls: { type: array, items: { type: string }, description: "Those that the member list has for this host, loopback addresses last." }
         rebuiltFromRevision: { type: integer, format: int64, description: "If this host's member serves in a cluster that a rebuild has created, the revision of that rebuild's source." }
-        details: { $ref: "#/components/schemas/SourceDetails", description: Absent for an agent before 0.4.0. }
+        details: { $ref: "#/components/schemas/SourceDetails" }
 
     SourceDetails:
       description: The state of a host before a rebuild. Whether the host can restore its source now is a matter of the gates.

@@ -44,9 +44,9 @@
   diff: false
 
 # This runs every time, because it also depends on the etcd unit, which other roles may have changed. It rewrites only
-# the files that differ, and creates the backup directory. Check mode skips it. This path also exists in 0.3.0.
+# the files that differ, and creates the backup directory. Check mode skips it.
 - name: Adapt the agent to the etcd unit
-  ansible.builtin.command: /usr/lib/etcd-agent/etcd-agent-adapt
+  ansible.builtin.command: /usr/libexec/etcd-agent/etcd-agent-adapt
   register: etcd_agent_adapt
   changed_when: etcd_agent_adapt.stdout is search('(?m)^etcd-agent-adapt. (wrote|removed|created) ')
   notify: Restart etcd-agent

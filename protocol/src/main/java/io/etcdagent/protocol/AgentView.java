@@ -11,8 +11,8 @@ import org.jspecify.annotations.Nullable;
  *
  * @param clusterKeyId the fingerprint of the agent's cluster key, or null if it has no usable key
  * @param settings the settings of the agent and its etcd that should be equal on all hosts, by name: {@link #GUARD},
- *     {@link #BACKUP_INTERVAL}, and some of etcd's flags. Null for an agent before 0.3.0
- * @param warnings the IDs of the checks that warn on its host. Null if there are none, and for an agent before 0.4.0
+ *     {@link #BACKUP_INTERVAL}, and some of etcd's flags
+ * @param warnings the IDs of the checks that warn on its host. Null if there are none
  */
 @Json
 public record AgentView(
@@ -22,7 +22,7 @@ public record AgentView(
         String agentVersion,
         String since,
         @Nullable String clusterKeyId,
-        @Nullable Map<String, String> settings,
+        Map<String, String> settings,
         @Nullable List<String> warnings) {
 
     /** The setting that says whether the guard is enabled: {@code on} or {@code off}. */
@@ -39,6 +39,6 @@ public record AgentView(
     }
 
     public Optional<String> setting(String name) {
-        return Optional.ofNullable(settings).map(values -> values.get(name));
+        return Optional.ofNullable(settings.get(name));
     }
 }

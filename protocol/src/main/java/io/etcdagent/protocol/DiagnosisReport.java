@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param findings the problems found, root cause first
  * @param logTail the last lines of etcd's log, oldest first
  * @param skippedChecks the checks that could not be performed, each with its reason
- * @param action what to do next; null from agents before 0.2.0
+ * @param action what to do next
  * @param next the step that performs the action, and its conditional alternatives
  */
 @Json
@@ -28,7 +28,7 @@ public record DiagnosisReport(
         List<String> logTail,
         List<String> skippedChecks,
         String checkedAt,
-        @Nullable RepairAction action,
+        RepairAction action,
         List<NextStep> next) {
 
     /** Returns a copy in which the parts that quote etcd's log are replaced. */

@@ -3,7 +3,6 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import java.util.List;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -249,8 +248,7 @@ public record HealthReport(
      * @param threshold the warning threshold, or null if any occurrence is a warning
      * @param unit the unit of value and threshold: {@code percent}, {@code seconds} or {@code count}
      * @param rationale the rationale for the default threshold
-     * @param remedy the steps as one line, or null if there are none
-     * @param next what to do about the result. Null for an agent before 0.4.0
+     * @param next what to do about the result
      */
     @Json
     public record CheckView(
@@ -261,44 +259,14 @@ public record HealthReport(
             @Nullable Double threshold,
             String unit,
             String rationale,
-            @Nullable String remedy,
-            @Nullable List<NextStep> next) {
+            List<NextStep> next) {
 
         /** The ID of the check of etcd's next start. */
         public static final String PREFLIGHT = "preflight";
 
-        /** Creates a result whose remedy is the text of its steps. */
-        public CheckView(
-                String id,
-                CheckState state,
-                String message,
-                @Nullable Double value,
-                @Nullable Double threshold,
-                String unit,
-                String rationale,
-                List<NextStep> next) {
-            this(
-                    id,
-                    state,
-                    message,
-                    value,
-                    threshold,
-                    unit,
-                    rationale,
-                    next.isEmpty() ? null : NextStep.join(next),
-                    next);
-        }
-
         /** Creates a warning that has no measured value. */
         public static CheckView warning(String id, String message, String rationale, NextStep... next) {
             return new CheckView(id, CheckState.WARNING, message, null, null, "count", rationale, List.of(next));
-        }
-
-        /** Returns the steps. The remedy of an older agent is one manual step. */
-        public List<NextStep> steps() {
-            return next != null
-                    ? next
-                    : Stream.ofNullable(remedy).map(NextStep::manual).toList();
         }
 
         public CheckView with(String newMessage, List<NextStep> steps) {

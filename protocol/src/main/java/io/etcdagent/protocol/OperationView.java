@@ -66,7 +66,6 @@ public record OperationView(
      * @param clientUrls those that the member list has for this host, loopback addresses last
      * @param rebuiltFromRevision if this host's member serves in a cluster that a rebuild has created, the revision of
      *     that rebuild's source
-     * @param details null for an agent before 0.4.0
      */
     @Json
     public record SourceView(
@@ -74,7 +73,7 @@ public record OperationView(
             long unappliedWrites,
             List<String> clientUrls,
             @Nullable Long rebuiltFromRevision,
-            @Nullable SourceDetails details) {}
+            SourceDetails details) {}
 
     /** The size of a member's database file before and after defragmentation. */
     @Json

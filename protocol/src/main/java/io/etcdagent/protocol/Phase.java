@@ -67,7 +67,7 @@ public enum Phase implements WireEnum {
 
     /**
      * The last phase of a stop or a guarded job, in which etcd may stay down until it is started explicitly. It shares
-     * its value with {@link #HOOK}, because agents of version 0.3.0 write that value and reject a record with a new
+     * its value with {@link #HOOK}, because agents of version 0.4.0 write that value and reject a record with a new
      * one.
      */
     public static final Phase STOPPED = HOOK;

@@ -10,7 +10,7 @@ import org.jspecify.annotations.Nullable;
  * The state of a rollout. {@code GET /v1/rollouts/current/events} sends the new state after each change. See {@link
  * RolloutRequest} for the options.
  *
- * @param failureBudget always 0. Kept because {@code /v1} requires it, and 0.3.0 stores and signs it
+ * @param failureBudget always 0. Kept because 0.4.0 stores and signs it, and an unknown field invalidates a rollout
  * @param upgrade the details of an upgrade, or null for any other kind
  * @param pause the details of the pause, or null unless the rollout is paused
  * @param notes notes on the upgrade, the maintenance window and membership changes since the start

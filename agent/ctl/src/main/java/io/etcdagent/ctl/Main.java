@@ -205,7 +205,6 @@ public final class Main {
         commands.put("completion", CompletionCommand::new);
         commands.put("help", HelpCommand::new);
         commands.put("version", VersionCommand::new);
-        commands.put("operations", HistoryCommand::hidden);
         commands.put("reboot-lock", GuardCommand::commandLine);
         return Collections.unmodifiableMap(commands);
     }

@@ -88,8 +88,6 @@ abstract class CtlFixture {
         Map<String, CommandLine> commands = new LinkedHashMap<>();
         addSubcommands(
                 "", Main.buildCommandTree(new EtcdAgentCtl(terminal, environment, InstantSource.system())), commands);
-        // It is only the former name of history.
-        commands.remove("operations");
         return commands;
     }
 

@@ -59,13 +59,14 @@ class FollowUpCommandTest extends CtlFixture {
                         failedGate("no-alarm", RetryOption.override(GateId.NO_ALARM)),
                         ResponseFixtures.LOSS),
                 "--timeout=20s",
-                "rebuild",
-                "--backup=--it's a $(backup).db",
+                "restore",
                 "--accept-loss=etcd-2",
                 "--override=intact-data",
                 "--reason=--dry-run; \"lost\"",
                 "--settle",
-                "5s");
+                "5s",
+                "--",
+                "--it's a $(backup).db");
 
         assertEquals(
                 OperationRequest.of(OperationKind.REBUILD)
@@ -99,9 +100,8 @@ class FollowUpCommandTest extends CtlFixture {
                 OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withAcceptLoss(List.of("MEMBERS")),
                 runFollowUp(
                         operationResponse(OperationState.REFUSED, ResponseFixtures.LOSS),
-                        "rebuild",
+                        "restore",
                         "--dry-run",
-                        "--backup",
                         "b.db"));
     }
 

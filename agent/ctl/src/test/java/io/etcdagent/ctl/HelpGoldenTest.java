@@ -37,9 +37,6 @@ final class HelpGoldenTest extends CtlFixture {
         for (String name : Main.COMMANDS.keySet()) {
             if (name.equals("reboot-lock")) {
                 assertFalse(help.out().contains(name), "the guard's command is internal");
-            } else if (name.equals("operations")) {
-                assertFalse(help.out().contains("  " + name + " "), "the former name is hidden");
-                assertFalse(completion.out().contains(name), "the former name is hidden");
             } else {
                 assertOutContains("  " + name + " ", help);
                 assertOutContains(" " + name, completion);

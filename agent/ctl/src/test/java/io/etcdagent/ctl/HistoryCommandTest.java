@@ -10,11 +10,9 @@ import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
-import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -38,20 +36,7 @@ final class HistoryCommandTest extends CtlFixture {
 
         assertEquals(0, assertOutContains("2026-11-23 03:00:00  58 s      no-quorum: e2, e3 (ongoing)\n", result));
         assertTrue(result.out().lines().allMatch(line -> line.length() <= 80), result.out());
-        assertEquals(result, ctl("operations"));
         assertOutContains("\"no-quorum\"", ctl("history", "-o", "json"));
-    }
-
-    @Test
-    void history_olderAgent_showsItsOperations() throws IOException {
-        startAgent(
-                FakeAgent.problem(404, ResponseFixtures.problem(404, "not-found", "No such route.")),
-                json(new OperationsView(List.of(ResponseFixtures.successfulDryRun(null, false)))));
-
-        CtlResult result = ctl("history");
-
-        assertEquals(0, assertOutContains("join checked: ", result));
-        assertErrContains("records no incidents", result);
     }
 
     @Test

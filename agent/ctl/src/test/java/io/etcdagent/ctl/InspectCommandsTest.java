@@ -41,6 +41,7 @@ import io.etcdagent.protocol.client.FakeAgent.Script;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -209,7 +210,8 @@ final class InspectCommandsTest extends CtlFixture {
 
     private static CheckView check(
             String id, CheckState state, double threshold, String unit, @Nullable String remedy) {
-        return new CheckView(id, state, "Message.", null, threshold, unit, "Rationale.", remedy, null);
+        List<NextStep> next = remedy == null ? List.of() : List.of(NextStep.manual(remedy));
+        return new CheckView(id, state, "Message.", null, threshold, unit, "Rationale.", next);
     }
 
     @Test
@@ -221,7 +223,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void members_agents_showsVersionOrDash() throws IOException {
-        AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", null, null, null);
+        AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", null, Map.of(), null);
         startAgent(
                 json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), false, 0, List.of(agent))));
 

@@ -144,7 +144,7 @@ class RebuildPlannerTest {
                     null,
                     false,
                     data);
-            return new Candidate(new NamedHost(name), health, dryRun, data, details);
+            return new Candidate(new NamedHost(name), health, dryRun, data);
         }
 
         private static String url(String member) {

@@ -49,6 +49,19 @@ final class RemoteCtlTest extends CtlFixture {
         }
     }
 
+    @Test
+    void rebuild_unreadableHealthReport_suggestsComparingVersions() throws Exception {
+        FakeAgent.Script report = FakeAgent.text(200, "application/json", "{}");
+        try (FakeTlsAgent first = new FakeTlsAgent(server, ca.certificateFile(), report);
+                FakeTlsAgent second = new FakeTlsAgent(server, ca.certificateFile(), report)) {
+            setVariables("");
+
+            CtlResult result = ctl("rebuild", "--host", "127.0.0.1:" + first.port() + ",127.0.0.1:" + second.port());
+
+            assertErrContains("are the same version", result);
+        }
+    }
+
     private void setVariables(String host) {
         environment.put("ETCD_AGENTCTL_HOST", host);
         environment.put("ETCD_AGENTCTL_CERT", client.cert().toString());

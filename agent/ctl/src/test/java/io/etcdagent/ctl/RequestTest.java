@@ -75,9 +75,7 @@ final class RequestTest extends CtlFixture {
                                 .withSettleSeconds(2.5)
                                 .withAcceptLoss(List.of("etcd-1"))
                                 .withReason("test")),
-                arguments(
-                        "rebuild --dry-run --backup b.db",
-                        rebuild.withDryRun(true).withBackup("b.db")),
+                arguments("restore --dry-run b.db", rebuild.withDryRun(true).withBackup("b.db")),
                 arguments(
                         "rebuild --accept-loss a,b --override intact-data --reason test",
                         rebuild.withAcceptLoss(List.of("a", "b"))

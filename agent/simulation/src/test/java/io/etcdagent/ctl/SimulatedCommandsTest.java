@@ -51,7 +51,7 @@ class SimulatedCommandsTest extends CtlFixture {
                 "defragment",
                 "alarms clear --yes",
                 "recover --accept-loss host1",
-                "rebuild --dry-run --backup a.db",
+                "rebuild --dry-run",
                 "restore a.db --dry-run",
                 "rebuild --override intact-data --accept-loss host2,host3 --reason lost",
                 "join http://host1:2379 --replace host3 --yes",

@@ -135,7 +135,7 @@ public final class AgentClient {
         return get(Routes.OPERATIONS, OperationsView.class);
     }
 
-    /** Returns the node's operations and incidents. An agent before 0.4.0 responds with the status 404. */
+    /** Returns the node's operations and incidents. */
     public HistoryView history() throws AgentException {
         return get(Routes.HISTORY, HistoryView.class);
     }

@@ -86,7 +86,7 @@ public final class AgentUnreachableException extends AgentException {
                         .withNext(CHECK_STATUS);
             case SSH_FAILED -> notice;
             case SSH_REJECTED ->
-                notice.withDetail("The host must accept your SSH login, and have etcd-agent 0.3.0 or later.");
+                notice.withDetail("The host must accept your SSH login, and have etcd-agent installed.");
             case UNKNOWN_HOST ->
                 notice.withNext(NextStep.here("To check the host name", new Shell("getent hosts NAME")));
             case NOT_LISTENING ->

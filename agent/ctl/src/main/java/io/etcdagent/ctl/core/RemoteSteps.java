@@ -21,7 +21,7 @@ import java.util.stream.Stream;
  * {@code --host} of its place, and any other says where to run it.
  *
  * <p>Nothing is guessed. A step stays as it is if its host is not on the command line, or if it has no actions, as
- * those of an agent before 0.4.0.
+ * one that was read from etcd.
  *
  * @param origin the host whose agent has suggested the steps
  * @param options the other options that a connection needs, each with a leading space
@@ -39,7 +39,7 @@ public record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String option
     public HealthReport apply(HealthReport report) {
         return report.withSteps(
                 report.checks().stream()
-                        .map(check -> check.with(check.message(), apply(check.steps())))
+                        .map(check -> check.with(check.message(), apply(check.next())))
                         .toList(),
                 apply(report.next()));
     }

@@ -179,7 +179,7 @@ public final class HealthSummary {
         List<CheckView> checks = new ArrayList<>();
         hostsByCheck.forEach((check, hosts) -> checks.add(check.with(
                 hosts.stream().map(AgentHost::name).collect(Collectors.joining(", ", "On ", ": ")) + check.message(),
-                ctl.steps(hosts.get(0)).apply(check.steps()))));
+                ctl.steps(hosts.get(0)).apply(check.next()))));
         return checks;
     }
 

@@ -14,6 +14,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.AgentProtocolException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
 import java.time.Duration;
 import java.util.List;
@@ -96,6 +97,9 @@ final class RemoteHost implements Host {
                 failure instanceof CommandException e ? e.notice() : Notice.of(String.valueOf(failure.getMessage()));
         // The summary of a refusal says that nothing was changed, which is true only for this host.
         List<String> details = cause.details().isEmpty() ? List.of(cause.summary()) : cause.details();
+        if (failure instanceof AgentProtocolException) {
+            details = List.of(cause.summary(), "Check that etcd-agent and etcd-agentctl are the same version.");
+        }
         return new HostException(
                 new Obstacle(
                         this, new Notice("The request to " + name() + " has failed.", details, List.of()), List.of()),

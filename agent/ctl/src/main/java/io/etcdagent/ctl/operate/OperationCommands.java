@@ -369,17 +369,10 @@ public final class OperationCommands {
             })
     public static final class RebuildCommand extends RebuildingCommand {
 
-        // These options are how 0.3.0 spelled a restore.
-        @Option(names = "--backup", hidden = true)
-        private @Nullable String backup;
-
-        @Option(names = "--cluster", hidden = true)
-        private @Nullable String cluster;
-
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            return rebuild(ctl, backup, cluster);
+            return rebuild(ctl, /* backup= */ null, /* cluster= */ null);
         }
     }
 

@@ -11,7 +11,11 @@ import java.util.Optional;
 import java.util.stream.Stream;
 
 /** A host that responds, with the dry run of the rebuild there. */
-public record Candidate(Host host, HealthReport health, OperationView dryRun, SourceView data, SourceDetails details) {
+public record Candidate(Host host, HealthReport health, OperationView dryRun, SourceView data) {
+
+    public SourceDetails details() {
+        return data.details();
+    }
 
     /** Returns the name of the host's member. */
     public String name() {
@@ -45,12 +49,12 @@ public record Candidate(Host host, HealthReport health, OperationView dryRun, So
 
     /** Returns whether etcd is kept from starting by an earlier run of the procedure. */
     public boolean isStoppedForRebuild() {
-        return details.stoppedFor() != null;
+        return details().stoppedFor() != null;
     }
 
     /** Returns whether going back to the old cluster includes starting etcd on this host. */
     boolean shouldRun() {
-        return details.memberRevision() > 1 && (health.node().unit().mainPid() != 0 || isStoppedForRebuild());
+        return details().memberRevision() > 1 && (health.node().unit().mainPid() != 0 || isStoppedForRebuild());
     }
 
     /** Returns whether this host's cluster has a member with the other's name and URL, which a rebuild there keeps. */

@@ -161,12 +161,7 @@ public final class ClusterRebuild {
                                                     entry.getValue().id()))),
                             false);
                 }
-                if (data.details() == null) {
-                    throw new HostException(
-                            Obstacle.of(host, "The agent on " + host.name() + " must be version 0.4.0 or later."),
-                            false);
-                }
-                candidates.add(new Candidate(host, host.health(), entry.getValue(), data, data.details()));
+                candidates.add(new Candidate(host, host.health(), entry.getValue(), data));
             } catch (HostException e) {
                 absent.add(e);
             }

@@ -142,10 +142,9 @@ public final class HealthCommands {
             return ctl.print(ctl.agent().members(), MembersCommand::format);
         }
 
-        /** Formats the agents' settings as a table. Agents before 0.3.0 register none, and are left out. */
+        /** Formats the agents' settings as a table. */
         private static List<String> formatAgentSettings(MembersView view) {
             List<AgentView> agents = Objects.requireNonNullElse(view.agents(), List.<AgentView>of()).stream()
-                    .filter(agent -> agent.settings() != null)
                     .sorted(Comparator.comparing(AgentView::memberName))
                     .toList();
             Table table = new Table("NAME", "GUARD", "BACKUP INTERVAL", "CLUSTER KEY");

@@ -119,7 +119,7 @@ final class HealthScreen {
         List<CheckView> warningChecks = warningChecks(merged);
         List<Warning> checks = warningChecks.stream()
                 .filter(check -> problems.isEmpty() || check.id().equals(CheckView.PREFLIGHT))
-                .map(check -> new Warning(budget.section(formatWarning(check)), check.steps()))
+                .map(check -> new Warning(budget.section(formatWarning(check)), check.next()))
                 .toList();
         long hiddenWarnings = reasons(Impact.WARNING).count() + warningChecks.size();
         for (Warning warning : Stream.concat(findings.stream(), checks.stream()).toList()) {
@@ -394,7 +394,7 @@ final class HealthScreen {
         String label =
                 color(check.state()).apply("%-10s".formatted(check.state().wireName())) + Color.BOLD.apply(check.id());
         List<String> lines = new ArrayList<>(wrap(label + ": ", check.message()));
-        lines.addAll(formatSteps(check.steps()));
+        lines.addAll(formatSteps(check.next()));
         Double threshold = check.threshold();
         String prefix = threshold == null ? "" : "Threshold: " + formatValue(threshold, check.unit()) + ". ";
         wrap("  ", prefix + check.rationale()).forEach(line -> lines.add(Color.FAINT.apply(line)));

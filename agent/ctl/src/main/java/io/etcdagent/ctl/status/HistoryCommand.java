@@ -7,13 +7,11 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
-import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblemException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Collection;
@@ -23,7 +21,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
-import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -44,20 +41,11 @@ import picocli.CommandLine.Parameters;
         })
 public final class HistoryCommand implements Subcommand {
 
-    private static final int NOT_FOUND = 404;
-
     @Parameters(arity = "0..1", paramLabel = "ID", description = "The operation to show")
     private @Nullable String id;
 
     @Option(names = "--last-failed", description = "Show the latest operation that has failed")
     private boolean lastFailed;
-
-    /** Returns the command for its former name, which the help does not list. */
-    public static CommandLine hidden() {
-        CommandLine command = new CommandLine(new HistoryCommand());
-        command.getCommandSpec().usageMessage().hidden(true);
-        return command;
-    }
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
@@ -67,7 +55,7 @@ public final class HistoryCommand implements Subcommand {
         if (ctl.hosts().size() > 1) {
             return askAll(ctl);
         }
-        Timeline.Source source = new Timeline.Source(read(ctl, ctl.host()), Duration.ZERO);
+        Timeline.Source source = new Timeline.Source(ctl.host().client().history(), Duration.ZERO);
         return ctl.print(source.history(), history -> Timeline.format(List.of(source), ctl.columns()));
     }
 
@@ -99,7 +87,7 @@ public final class HistoryCommand implements Subcommand {
     private static ExitCode askAll(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
         Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
         Collection<Timeline.Source> sources = Survey.askAll(
-                        ctl.hosts(), host -> Timeline.Source.of(read(ctl, host), ctl.now()), failures)
+                        ctl.hosts(), host -> Timeline.Source.of(host.client().history(), ctl.now()), failures)
                 .values();
         if (ctl.isJson()) {
             sources.forEach(source -> ctl.terminal().print(ctl.toJsonLine(source.history())));
@@ -112,18 +100,5 @@ public final class HistoryCommand implements Subcommand {
             return ExitCode.UNREACHABLE;
         }
         return failures.isEmpty() ? ExitCode.OK : ExitCode.DEGRADED;
-    }
-
-    private static HistoryView read(EtcdAgentCtl ctl, AgentHost host) throws AgentException {
-        try {
-            return host.client().history();
-        } catch (AgentProblemException e) {
-            if (e.problem().status() != NOT_FOUND) {
-                throw e;
-            }
-            List<OperationView> operations = host.client().operations().operations();
-            ctl.terminal().printError(host.name() + " has an agent before 0.4.0, which records no incidents.");
-            return new HistoryView(host.name(), ctl.now().toString(), operations, List.of());
-        }
     }
 }

@@ -132,7 +132,7 @@ public record HealthReports(
         List<NextStep> steps =
                 new ArrayList<>(nextSteps(report, plan(observation, report, diagnosed), remedies, findings, rollout));
         if (steps.isEmpty()) {
-            critical.stream().flatMap(check -> check.steps().stream()).forEach(step -> steps.add(step.optional()));
+            critical.stream().flatMap(check -> check.next().stream()).forEach(step -> steps.add(step.optional()));
         }
         steps.addAll(stepsOf(pending));
         return new HealthReport(

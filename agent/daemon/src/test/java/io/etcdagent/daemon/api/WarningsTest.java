@@ -99,11 +99,11 @@ class WarningsTest {
     void voters_two_namesTheLearnerOrSuggestsJoin() {
         CheckView check = voters(ClusterFixture.of(2).learner(3)).orElseThrow();
         assertEquals("The cluster has only two voters: m3 is still a learner.", check.message());
-        assertTrue(NextStep.join(check.steps())
+        assertTrue(NextStep.join(check.next())
                 .contains("member promote " + ClusterFixture.id(3).hex()));
         assertEquals(
                 Place.NEW_HOST,
-                voters(ClusterFixture.of(2)).orElseThrow().steps().get(0).where());
+                voters(ClusterFixture.of(2)).orElseThrow().next().get(0).where());
     }
 
     @Test

@@ -4,9 +4,12 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.etcd.coordination.ValueFormat;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.host.time.SystemTime;
 import java.util.List;
@@ -32,7 +35,7 @@ class KeySpaceTest {
             """;
 
     /**
-     * A value in the format of an earlier release. Later versions must still be able to read it.
+     * A value in the format of 0.4.0. Later versions must still be able to read it.
      *
      * @param affectsSafety whether an unknown field must be rejected
      */
@@ -63,7 +66,8 @@ class KeySpaceTest {
             new Sample("lock/restart/1", false, DISRUPTION),
             new Sample("disruption", true, DISRUPTION),
             new Sample("agents/a1", false, """
-                    "memberId":"a1","memberName":"m1","host":"h1","agentVersion":"0.1.0","since":"now"
+                    "memberId":"a1","memberName":"m1","host":"h1","agentVersion":"0.4.0","since":"now",
+                    "settings":{"guard":"on","backup-interval":"off"}
                     """),
             new Sample("rollouts/r1", true, """
                     "clusterId":"c1","excludedIds":[],"view":{"id":"r1","kind":"restart","state":"running","message":"",
@@ -85,7 +89,8 @@ class KeySpaceTest {
             new Sample("backup/claim", false, "\"memberId\":\"a1\",\"since\":\"now\""),
             new Sample("disk-space/a1", true, "\"freeBytes\":1"),
             new Sample("findings/a1", false, """
-                    "symptom":"added-later","peers":["b2"],"value":700,"detail":"","action":"none","since":1
+                    "symptom":"added-later","peers":["b2"],"value":700,"detail":"","action":"none","since":1,
+                    "items":[],"others":[]
                     """),
             new Sample("rebuild", true, "\"clusterId\":\"c1\",\"revision\":1,\"index\":1"));
 
@@ -101,7 +106,7 @@ class KeySpaceTest {
         sample.read(json);
 
         for (int end = json.indexOf('}'); end >= 0; end = json.indexOf('}', end + 1)) {
-            String extended = json.substring(0, end) + ",\"addedLater\":true" + json.substring(end);
+            String extended = json.substring(0, end) + ",\"addedLater\":\"on\"" + json.substring(end);
             if (sample.affectsSafety()) {
                 assertPossiblyNewer(sample, extended);
             } else {
@@ -114,6 +119,24 @@ class KeySpaceTest {
     @FieldSource("SAMPLES")
     void read_higherVersion_isRejected(Sample sample) {
         assertPossiblyNewer(sample, sample.json().replace("\"version\":1", "\"version\":2"));
+    }
+
+    /** An agent of 0.4.0 requires most of these fields, even the empty ones. */
+    @Test
+    void write_registrationAndFinding_keepsFormatOfPreviousRelease() throws Exception {
+        assertWrittenAsRead(AgentRegistry.FORMAT, "agents/a1");
+        assertWrittenAsRead(FindingExchange.FORMAT, "findings/a1");
+    }
+
+    private static <T extends Record> void assertWrittenAsRead(ValueFormat<T> format, String name) throws Exception {
+        String json = SAMPLES.stream()
+                .filter(sample -> sample.name().equals(name))
+                .findFirst()
+                .orElseThrow()
+                .json()
+                .replace("\n", "");
+
+        assertEquals(json, format.write(name, format.read(new KeyValue(name, json, 1, 1, 1))));
     }
 
     @Test

@@ -108,11 +108,11 @@ public final class FindingExchange implements AutoCloseable {
             Symptom.CLOCK_SKEW);
 
     /**
-     * The value stored in etcd. See {@link Finding}.
+     * The value stored in etcd. See {@link Finding}. The fields of the first entry are at the top level, because an
+     * agent of 0.4.0 reports a key without them as invalid.
      *
      * @param since when it was written, in seconds since the epoch
      * @param host the name in etcd's settings, if the member list has none for the member
-     * @param items null for an agent before 0.3.0, as are the others
      * @param others the evidence beside the first finding
      */
     @Json
@@ -124,8 +124,8 @@ public final class FindingExchange implements AutoCloseable {
             String action,
             long since,
             @Nullable String host,
-            @Nullable List<String> items,
-            @Nullable List<Entry> others) {
+            List<String> items,
+            List<Entry> others) {
 
         private static Published of(List<Entry> entries, long since, @Nullable String host) {
             Entry first = entries.get(0);
@@ -142,10 +142,8 @@ public final class FindingExchange implements AutoCloseable {
         }
 
         private List<Entry> entries() {
-            Entry first =
-                    new Entry(symptom, peers, value, detail, action, Objects.requireNonNullElse(items, List.of()));
-            return Stream.concat(Stream.of(first), Stream.ofNullable(others).flatMap(List::stream))
-                    .toList();
+            Entry first = new Entry(symptom, peers, value, detail, action, items);
+            return Stream.concat(Stream.of(first), others.stream()).toList();
         }
     }
 

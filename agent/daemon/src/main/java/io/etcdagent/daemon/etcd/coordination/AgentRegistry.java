@@ -33,7 +33,7 @@ public final class AgentRegistry implements AutoCloseable {
         require("agentVersion", FieldRules.isLine(agent.agentVersion()));
         require("since", FieldRules.isLine(agent.since()));
         require("clusterKeyId", FieldRules.isId(agent.clusterKeyId()));
-        Map<String, String> settings = Objects.requireNonNullElse(agent.settings(), Map.of());
+        Map<String, String> settings = agent.settings();
         require(
                 "settings",
                 settings.size() <= 32

@@ -23,7 +23,7 @@ public sealed interface Detail {
             this(id, Optional.empty());
         }
 
-        /** Returns the number of the error, which agents of 0.3.0 ignore. */
+        /** Returns the number of the error, or 0 if there is none. */
         @Override
         public long number() {
             return error.map(OsError::number).orElse(0);

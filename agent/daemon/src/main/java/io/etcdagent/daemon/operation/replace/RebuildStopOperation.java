@@ -77,7 +77,7 @@ public final class RebuildStopOperation extends Operation {
 
     private void blockStart() throws OperationAbortedException {
         try {
-            // A client before 0.4.0 does not name the source.
+            // The API does not require a client to name the source.
             participant.blockStart(Objects.requireNonNullElse(run.request().member(), "another-host"));
         } catch (IOException e) {
             throw OperationAbortedException.failed("Cannot keep etcd from starting", e);

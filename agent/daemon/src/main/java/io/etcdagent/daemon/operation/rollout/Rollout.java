@@ -411,7 +411,7 @@ public record Rollout(
     static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, OperationView operation, String now) {
         Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
-        // An agent of 0.3.0 rejects a stored rollout that has the field "skipped".
+        // RolloutNextSteps drops the field "skipped", so such a gate would be shown as fully checked.
         List<GateView> gates = restrictOverrides(operation.gates()).stream()
                 .filter(gate -> !gate.wasSkipped())
                 .toList();

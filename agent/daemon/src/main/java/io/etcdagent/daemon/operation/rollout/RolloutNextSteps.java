@@ -83,7 +83,7 @@ final class RolloutNextSteps {
         return steps.stream().map(RolloutNextSteps::sanitize).distinct().toList();
     }
 
-    /** Looks a stored step up by its command, which is all that identifies it in the format of 0.3.0. */
+    /** Looks a stored step up by its command, which is all that identifies it in the format of 0.4.0. */
     private static NextStep sanitize(NextStep stored) {
         return ALLOWED.stream()
                 .filter(step -> Objects.equals(step.command(), stored.command()))

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param target the cluster to join
  * @param origin the agent's previous cluster, or null if there was none
- * @param originMarks the high-water marks of that cluster, which an undo restores. Null in older checkpoints
+ * @param originMarks the high-water marks of that cluster, which an undo restores
  * @param replaced the member that this host replaces, if any
  * @param startOnUndo whether an undo starts etcd, because it was running as a cluster of its own
  * @param unblockOnUndo whether an undo removes the start inhibitor, because etcd had data and was allowed to start
@@ -23,7 +23,7 @@ import org.jspecify.annotations.Nullable;
 public record JoinPlan(
         PersistedMembers target,
         @Nullable PersistedMembers origin,
-        @Nullable PersistedState originMarks,
+        PersistedState originMarks,
         @Nullable ReplacedMember replaced,
         boolean startOnUndo,
         boolean unblockOnUndo) {

@@ -212,8 +212,7 @@ class AgentMetricsIT {
                                 null,
                                 "percent",
                                 "rationale",
-                                null,
-                                null),
+                                List.of()),
                         new CheckView(
                                 PendingRestart.CHECK_ID,
                                 CheckState.WARNING,
@@ -222,8 +221,7 @@ class AgentMetricsIT {
                                 null,
                                 "count",
                                 "rationale",
-                                null,
-                                null)),
+                                List.of())),
                 List.of(),
                 null);
     }

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.Await;
@@ -299,14 +300,14 @@ final class PendingRestartCheckTest {
         unitProperties = "NeedDaemonReload=yes";
         start();
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView(ClusterFixture.SPELLING, PreflightReport.PASSED)
-                        .remedy())
+        assertTrue(NextStep.join(check().toView(ClusterFixture.SPELLING, PreflightReport.PASSED)
+                        .next())
                 .endsWith("systemctl daemon-reload"));
 
         unitProperties = "";
         assertPending("definition");
-        assertTrue(String.valueOf(check().toView(ClusterFixture.SPELLING, PreflightReport.PASSED)
-                        .remedy())
+        assertTrue(NextStep.join(check().toView(ClusterFixture.SPELLING, PreflightReport.PASSED)
+                        .next())
                 .endsWith("--if-required"));
     }
 

@@ -18,6 +18,7 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.LocalCluster;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
@@ -104,7 +105,8 @@ final class AgentRegistryIT {
                 new SharedState(etcd, fixture.keys(), CoordinationFixture.CALL_TIMEOUT, MINUTE, time),
                 fixture.keys(),
                 CoordinationFixture.CALL_TIMEOUT,
-                () -> Optional.of(new AgentView(memberId, "m" + memberId, "host1", "test", "now", null, null, null)),
+                () -> Optional.of(
+                        new AgentView(memberId, "m" + memberId, "host1", "test", "now", null, Map.of(), null)),
                 time);
     }
 

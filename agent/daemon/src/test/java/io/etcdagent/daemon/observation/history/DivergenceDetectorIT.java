@@ -117,7 +117,7 @@ class DivergenceDetectorIT {
                 leader.compact(revision, TIMEOUT);
             }
             if (blamedBefore) {
-                // As 0.3.0 has saved it.
+                // A saved verdict that blames the complete member.
                 new StateFile<>(directory.resolve("divergence.json"), DivergenceDetector.Saved.class)
                         .write(
                                 new DivergenceDetector.Saved(

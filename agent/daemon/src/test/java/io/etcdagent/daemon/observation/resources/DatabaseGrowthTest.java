@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
 import java.util.function.LongUnaryOperator;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -81,7 +82,7 @@ class DatabaseGrowthTest {
 
         // 2016 MiB remain, which takes 84 days. Sampling makes the estimate slightly imprecise.
         assertTrue(view.message().matches(".* reached in 8[2-6] d\\."), view::message);
-        assertTrue(String.valueOf(view.remedy()).contains("auto-compaction-retention"), view::toString);
+        assertTrue(NextStep.join(view.next()).contains("auto-compaction-retention"), view::toString);
     }
 
     @Test

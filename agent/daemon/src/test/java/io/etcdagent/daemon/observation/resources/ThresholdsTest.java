@@ -4,11 +4,11 @@ import static java.time.Duration.ofDays;
 import static java.time.Duration.ofHours;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
@@ -181,10 +181,10 @@ class ThresholdsTest {
         CheckView view = testCase.node().view(testCase.check());
 
         assertEquals(testCase.state(), view.state(), view::toString);
-        String text = view.message() + " " + view.remedy();
+        String text = view.message() + " " + NextStep.join(view.next());
         assertTrue(text.contains(testCase.text()), text);
         boolean needsRemedy = view.state() == WARNING || view.state() == CRITICAL;
-        assertEquals(needsRemedy, view.remedy() != null, "only warnings and critical results have a remedy: " + view);
+        assertEquals(needsRemedy, !view.next().isEmpty(), "only warnings and critical results have a remedy: " + view);
     }
 
     @Test
@@ -205,7 +205,7 @@ class ThresholdsTest {
                 views.stream().map(CheckView::id).toList());
         for (CheckView view : views) {
             assertEquals(OK, view.state(), view::toString);
-            assertNull(view.remedy());
+            assertEquals(List.of(), view.next());
             assertFalse(view.rationale().isBlank());
         }
         assertEquals(List.of(), imminentFailures(views));
@@ -266,7 +266,7 @@ class ThresholdsTest {
     private static List<String> imminentFailures(List<CheckView> checks) {
         return checks.stream()
                 .filter(check -> check.state() == CheckState.CRITICAL)
-                .map(check -> check.message() + " " + check.remedy())
+                .map(check -> check.message() + " " + NextStep.join(check.next()))
                 .toList();
     }
 }

@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 
@@ -34,7 +35,7 @@ final class StallDetectorTest {
     private Rollout rollout = RolloutFixture.rollout("r1").withRevision(7);
 
     private void registerAgent(MemberId member) {
-        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", null, null, null));
+        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", null, Map.of(), null));
     }
 
     /** Polls for the given duration and returns whether the detector paused the rollout. */

@@ -51,6 +51,17 @@ class OperationStoreTest {
         assertEquals(Optional.empty(), checkpoint.findOutcomeOfRestart("run-2"));
     }
 
+    @Test
+    void joinPlan_ofPreviousRelease_isWrittenAsRead() throws Exception {
+        String json = """
+                {"version":1,"target":{"clusterId":"c1","confirmedAt":"2026-11-23T12:00:00Z","members":[]},\
+                "originMarks":{"clusterId":"","localMark":{"term":0,"index":0,"observedAt":""},\
+                "clusterMark":{"term":0,"index":0,"observedAt":""},"rollbacks":[]},\
+                "startOnUndo":false,"unblockOnUndo":false}""";
+
+        assertEquals(json, VersionedJson.write(VersionedJson.readStrict(json, JoinPlan.class, "checkpoint")));
+    }
+
     /** Treating a malformed file as "no operation is running" could leave a member down. */
     @ParameterizedTest
     @ValueSource(strings = {"", "{\"version\":1,\"phase\":\"stop\"}", "\u00ff is not UTF-8"})

@@ -83,7 +83,7 @@ public final class CommandParser {
                         .withMember(option("--replace"))
                         .withEndpoint(next()));
             case "restore" -> operation(request(OperationKind.REBUILD).withBackup(next()));
-            case "rebuild" -> operation(request(OperationKind.REBUILD).withBackup(option("--backup")));
+            case "rebuild" -> operation(request(OperationKind.REBUILD));
             default -> throw unknownCommand();
         };
     }

@@ -432,7 +432,7 @@ class HarmfulChangeSimulationTest {
                         || survivor.allCopies().stream().anyMatch(copy -> !knownCopies.contains(copy.path())));
 
         Shell.Output output =
-                shell.run(survivor, "etcd-agentctl rebuild --backup " + backup + " --accept-loss host1,host2,host3");
+                shell.run(survivor, "etcd-agentctl restore " + backup + " --accept-loss host1,host2,host3");
 
         assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
     }
