@@ -37,27 +37,6 @@ public record OperationView(
         boolean skipped,
         @Nullable SourceView source) {
 
-    public OperationView withNotice(Notice newNotice) {
-        return new OperationView(
-                id,
-                kind,
-                memberId,
-                memberName,
-                state,
-                phase,
-                message,
-                requestedBy,
-                reason,
-                startedAt,
-                endedAt,
-                gates,
-                dbSize,
-                newNotice,
-                targetCluster,
-                skipped,
-                source);
-    }
-
     /**
      * What a client needs to choose the host for a rebuild, and to recognize one that has already happened.
      *

@@ -75,10 +75,6 @@ public final class OperationAbortedException extends Exception {
                 kind -> OperationResult.of(OperationState.FAILED, notice).withGates(failedGates));
     }
 
-    public static OperationAbortedException incomplete(String summary) {
-        return incomplete(Notice.of(summary), List.of());
-    }
-
     public static OperationAbortedException canceled() {
         OperationState state = OperationState.CANCELED;
         return new OperationAbortedException(
