@@ -37,7 +37,6 @@ import org.jspecify.annotations.Nullable;
  *     start while another operation is unfinished
  * @param baseline the state before the stop, once it is recorded
  * @param holdDownReason why etcd is being kept stopped until an operator starts it
- * @param mismatch unused. Version 0.3.0 writes it, and a checkpoint with an unknown field is rejected
  * @param outcome null while the operation is running; use {@link #findOutcome}
  */
 @Json
@@ -63,7 +62,6 @@ public record OperationCheckpoint(
         @Nullable OperationCheckpoint previous,
         @Nullable Baseline baseline,
         @Nullable String holdDownReason,
-        boolean mismatch,
         @Nullable OperationOutcome outcome) {
 
     private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
@@ -124,7 +122,6 @@ public record OperationCheckpoint(
                 /* previous= */ null,
                 /* baseline= */ null,
                 /* holdDownReason= */ null,
-                /* mismatch= */ false,
                 /* outcome= */ null);
     }
 
@@ -325,7 +322,6 @@ public record OperationCheckpoint(
                     previous,
                     baseline,
                     holdDownReason,
-                    source.mismatch,
                     outcome);
         }
     }

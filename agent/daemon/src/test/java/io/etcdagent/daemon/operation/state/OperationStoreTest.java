@@ -42,7 +42,7 @@ class OperationStoreTest {
     void read_failedVerificationOfPreviousRelease_hasOutcome() throws Exception {
         String json = VersionedJson.write(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null))
                 .replace("running", "failed")
-                .replace("\"mismatch\":false", "\"mismatch\":true,\"outcome\":\"failed-verification\"");
+                .replace("\"phase\":", "\"mismatch\":true,\"outcome\":\"failed-verification\",\"phase\":");
         Files.writeString(directory.resolve("checkpoint"), json);
 
         OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
@@ -60,6 +60,25 @@ class OperationStoreTest {
                 "startOnUndo":false,"unblockOnUndo":false}""";
 
         assertEquals(json, VersionedJson.write(VersionedJson.readStrict(json, JoinPlan.class, "checkpoint")));
+    }
+
+    /** Version 0.4.0 writes the field {@code mismatch}, which no longer exists. */
+    @Test
+    void read_checkpointWithRemovedField_keepsAllOtherFields() throws Exception {
+        String json = """
+                {"version":1,"operationId":"op-2","kind":"recover","state":"running","phase":"queue",\
+                "clusterId":"cdf8","memberId":"11","settleMillis":2000,"overrides":[],"reason":"",\
+                "requestedBy":"uid 0","startedAt":"2026-11-23T12:05:00Z","oldDataRedundant":false,\
+                "previous":{"operationId":"op-1","kind":"stop","state":"running","phase":"hook",\
+                "clusterId":"cdf8","memberId":"11","previousInvocationId":"run-1","settleMillis":2000,\
+                "overrides":[],"reason":"disk","requestedBy":"uid 0","startedAt":"2026-11-23T12:00:00Z",\
+                "oldDataRedundant":false,"mismatch":false},"mismatch":false}""";
+        Files.writeString(directory.resolve("checkpoint"), json);
+
+        OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
+
+        assertTrue(checkpoint.keepsMemberDown());
+        assertEquals(json.replace(",\"mismatch\":false", ""), VersionedJson.write(checkpoint));
     }
 
     /** Treating a malformed file as "no operation is running" could leave a member down. */
