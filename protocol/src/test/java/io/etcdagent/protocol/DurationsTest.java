@@ -21,4 +21,25 @@ final class DurationsTest {
     void parse_invalidText_isEmpty(String text) {
         assertEquals(Optional.empty(), Durations.parse(text));
     }
+
+    @ParameterizedTest
+    @CsvSource({
+        "PT-1S, 0 s",
+        "PT0S, 0 s",
+        "PT0.00199S, 2 ms",
+        "PT0.2432S, 243.2 ms",
+        "PT1S, 1 s",
+        "PT1.59S, 1.5 s",
+        "PT119.9S, 119 s",
+        "PT2M, 2 min",
+        "PT150S, 2.5 min",
+        "PT119M59S, 119 min",
+        "PT2H, 2 h",
+        "PT47H59M, 47 h",
+        "P2D, 2 d",
+        "P9999D, 9999 d"
+    })
+    void format_anyDuration_usesOneUnit(Duration duration, String expected) {
+        assertEquals(expected, Durations.format(duration));
+    }
 }

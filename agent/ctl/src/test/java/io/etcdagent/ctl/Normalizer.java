@@ -64,7 +64,7 @@ final class Normalizer implements UnaryOperator<String> {
                 "<version>");
         addRule("\\b\\d+(\\.\\d+)? (KiB|MiB|GiB|TiB)\\b|(?<=freed )nothing", "<size>");
         addRule("(?m)^ +\\d[\\dms.]*s(?=  )", "  <elapsed>");
-        addRule("\\b(\\d+\\.\\ds|\\d+m\\d\\ds|\\d+(\\.\\d+)? m?s)\\b", "<duration>");
+        addRule("\\b(\\d+\\.\\ds|\\d+m\\d\\ds|\\d+(\\.\\d+)? (ms|s|min))\\b", "<duration>");
         addRule("uid=\\d+( \\(\\S+\\))? pid=\\d+", "uid=0 (root) pid=<n>");
         addRule("127\\.0\\.0\\.1:\\d{5}", "127.0.0.1:<port>");
         addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at|latest:)|--rev) \\d+", "$1 <n>");

@@ -1,5 +1,6 @@
 package io.etcdagent.protocol.transfer;
 
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import java.time.Duration;
 
@@ -26,8 +27,6 @@ public record TransferProgress(long bytes, long totalBytes, Duration elapsed) {
         double bytesPerSecond = bytes * 1000.0 / elapsed.toMillis();
         String rate = amount + ", " + FileSize.format((long) bytesPerSecond) + "/s";
         long seconds = (long) Math.ceil((totalBytes - bytes) / bytesPerSecond);
-        return seconds <= 0
-                ? rate
-                : rate + ", " + (seconds < 120 ? seconds + " s" : seconds / 60 + " min") + " remaining";
+        return seconds <= 0 ? rate : rate + ", " + Durations.format(Duration.ofSeconds(seconds)) + " remaining";
     }
 }

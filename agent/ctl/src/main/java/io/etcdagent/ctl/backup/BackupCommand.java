@@ -1,7 +1,5 @@
 package io.etcdagent.ctl.backup;
 
-import static io.etcdagent.ctl.terminal.Text.formatDuration;
-
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -19,6 +17,7 @@ import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -106,7 +105,7 @@ public class BackupCommand implements Subcommand {
             lines.add("No backups are scheduled. To schedule them, set ETCD_AGENT_BACKUP_INTERVAL.");
         } else {
             lines.add(describeLatest(view.latest()));
-            lines.add("Backup interval: " + formatDuration(Duration.ofSeconds(interval)));
+            lines.add("Backup interval: " + Durations.formatCompact(Duration.ofSeconds(interval)));
         }
         if (view.backups().isEmpty()) {
             lines.add("No backups in " + view.directory() + " on this node.");
@@ -134,7 +133,7 @@ public class BackupCommand implements Subcommand {
         return latest == null
                 ? Color.YELLOW.apply("No backup of the cluster has been recorded.")
                 : "Latest backup of the cluster: " + latest.file() + " on " + latest.host() + ", "
-                        + formatDuration(Duration.ofSeconds(latest.ageSeconds())) + " old";
+                        + Durations.formatCompact(Duration.ofSeconds(latest.ageSeconds())) + " old";
     }
 
     @Command(

@@ -1,10 +1,9 @@
 package io.etcdagent.ctl.core;
 
-import static io.etcdagent.ctl.terminal.Text.formatDuration;
-
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
@@ -133,11 +132,12 @@ public final class EventFollower<T extends Record> {
     private void onDisconnected(String reason) throws CommandException {
         if (disconnectedAtNanos == null) {
             disconnectedAtNanos = System.nanoTime();
-            statusListener.accept("Reconnecting for up to " + formatDuration(reconnectTimeout) + ". " + reason);
+            statusListener.accept(
+                    "Reconnecting for up to " + Durations.formatCompact(reconnectTimeout) + ". " + reason);
         } else if (System.nanoTime() - disconnectedAtNanos >= reconnectTimeout.toNanos()) {
-            throw outcomeUnknown(
-                    Notice.of("Result unknown: could not reconnect within " + formatDuration(reconnectTimeout) + ".")
-                            .withDetail(reason));
+            throw outcomeUnknown(Notice.of("Result unknown: could not reconnect within "
+                            + Durations.formatCompact(reconnectTimeout) + ".")
+                    .withDetail(reason));
         }
     }
 

@@ -1,12 +1,11 @@
 package io.etcdagent.ctl.core;
 
-import static io.etcdagent.ctl.terminal.Text.formatDuration;
-
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -383,7 +382,7 @@ public final class OperationRunner {
         }
 
         private static String format(OperationEvent event, String text) {
-            String elapsed = "%7s".formatted(formatDuration(Duration.ofMillis(event.elapsedMillis())));
+            String elapsed = "%7s".formatted(Durations.formatCompact(Duration.ofMillis(event.elapsedMillis())));
             String phase = "%-12s".formatted(event.operation().phase().wireName());
             return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  " + text;
         }

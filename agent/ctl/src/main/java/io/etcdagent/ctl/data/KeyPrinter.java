@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.data;
 
-import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.core.CommandException;
@@ -13,6 +12,7 @@ import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.datadir.KubernetesObject;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
@@ -248,7 +248,7 @@ final class KeyPrinter {
     }
 
     private static String formatSeconds(@Nullable Long seconds) {
-        return seconds == null ? "?" : formatDuration(Duration.ofSeconds(seconds));
+        return seconds == null ? "?" : Durations.formatCompact(Duration.ofSeconds(seconds));
     }
 
     private static String formatLeaseKeys(LeaseView lease) {

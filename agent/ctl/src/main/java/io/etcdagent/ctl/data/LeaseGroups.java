@@ -1,7 +1,7 @@
 package io.etcdagent.ctl.data;
 
 import io.etcdagent.ctl.terminal.Table;
-import io.etcdagent.ctl.terminal.Text;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import java.time.Duration;
 import java.util.HashMap;
@@ -57,7 +57,8 @@ final class LeaseGroups {
                 .limit(MAX_GROUPS_SHOWN)
                 .forEach(entry -> table.addRow(
                         entry.getValue(),
-                        Text.formatDuration(Duration.ofSeconds(entry.getKey().grantedSeconds())),
+                        Durations.formatCompact(
+                                Duration.ofSeconds(entry.getKey().grantedSeconds())),
                         entry.getKey().prefix()));
         return Stream.concat(Stream.of("", "Largest groups of leases:"), table.lines().stream())
                 .toList();

@@ -13,6 +13,7 @@ import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Action.StartRollout;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -233,7 +234,7 @@ public final class RolloutFormatter {
                     rollout.requestedBy(),
                     rollout.createdAt(),
                     Text.elapsed(rollout.createdAt(), rollout.endedAt(), now)
-                            .map(Text::formatDuration)
+                            .map(Durations::formatCompact)
                             .orElse("-"),
                     rollout.reason());
         }
@@ -316,7 +317,7 @@ public final class RolloutFormatter {
             return "";
         }
         return Text.elapsed(member.startedAt(), member.endedAt(), now)
-                .map(Text::formatDuration)
+                .map(Durations::formatCompact)
                 .orElse("");
     }
 

@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.status;
 
-import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
 import io.etcdagent.ctl.core.AgentHost;
@@ -14,6 +13,7 @@ import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
@@ -169,7 +169,7 @@ public final class HealthCommands {
             }
             if (view.stale()) {
                 lines.add(Color.YELLOW.apply("Warning: ") + "This list is "
-                        + formatDuration(Duration.ofMillis(view.ageMillis()))
+                        + Durations.formatCompact(Duration.ofMillis(view.ageMillis()))
                         + " old, because no member returned an up-to-date list.");
             }
             return lines;

@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.status;
 
-import static io.etcdagent.ctl.terminal.Text.formatDuration;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.core.NoticeLayout;
@@ -12,6 +11,7 @@ import io.etcdagent.ctl.status.RowBudget.Section;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -29,7 +29,6 @@ import io.etcdagent.protocol.Reason.Impact;
 import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
@@ -44,8 +43,6 @@ import java.util.stream.Stream;
  * and in which order. The summary fits a terminal and counts what it leaves out, and the detailed view has everything.
  */
 final class HealthScreen {
-
-    private static final double SECONDS_PER_DAY = 86_400;
 
     /** The 24 rows of a terminal, less one for the shell's prompt. Each member beyond the third adds a row. */
     private static final int ROWS = 23;
@@ -446,18 +443,9 @@ final class HealthScreen {
     private static String formatValue(double value, String unit) {
         return switch (unit) {
             case "percent" -> formatNumber(value) + "%";
-            case "seconds" -> formatSeconds(value);
+            case "seconds" -> Durations.format(Durations.ofSeconds(value));
             default -> formatNumber(value);
         };
-    }
-
-    private static String formatSeconds(double value) {
-        if (value < 1) {
-            return formatNumber(value * 1000) + " ms";
-        }
-        return value < SECONDS_PER_DAY
-                ? formatDuration(Duration.ofMillis(Math.round(value * 1000)))
-                : formatNumber(value / SECONDS_PER_DAY) + " d";
     }
 
     private static String formatNumber(double value) {

@@ -4,6 +4,7 @@ import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Text;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
@@ -114,8 +115,8 @@ final class Timeline {
         boolean onlyChecked = operation.state() == OperationState.SUCCEEDED && operation.phase() == Phase.CHECK;
         return new Row(
                 start,
-                formatRounded(Duration.between(start, source.align(operation.endedAt()))
-                        .toMillis()),
+                Durations.format(Duration.between(start, source.align(operation.endedAt()))
+                        .withNanos(0)),
                 operation.kind().wireName() + " "
                         + OperationRunner.color(operation.state())
                                 .apply(
@@ -148,7 +149,9 @@ final class Timeline {
         }
         return new Row(
                 reports.get(0).start(),
-                longest.kind() == IncidentKind.ELECTION ? "-" : formatRounded(longest.durationMillis()),
+                longest.kind() == IncidentKind.ELECTION
+                        ? "-"
+                        : Durations.format(Duration.ofSeconds(longest.durationMillis() / 1000)),
                 Color.RED.apply(longest.kind().wireName())
                         + Text.prefixed(": ", String.join(", ", longest.members()))
                         + (longest.count() > 1 ? " (" + longest.count() + " times)" : "")
@@ -158,7 +161,7 @@ final class Timeline {
 
     /** Returns the line for {@code health}. It leaves out the member's name if only that keeps it from fitting. */
     static List<String> formatLast(LastIncident incident, String command, int columns) {
-        String end = ", " + formatRounded(incident.ageMillis()) + " ago. See: " + command;
+        String end = ", " + Durations.format(Duration.ofSeconds(incident.ageMillis() / 1000)) + " ago. See: " + command;
         String named = summarize(incident, String.join(", ", incident.members())) + end;
         String unnamed = summarize(incident, "member") + end;
         boolean shorten = !Paragraph.fits(named, columns) && Paragraph.fits(unnamed, columns);
@@ -168,7 +171,8 @@ final class Timeline {
     private static String summarize(LastIncident incident, String member) {
         boolean repeated = incident.count() > 1;
         String times = repeated ? " " + incident.count() + " times" : "";
-        String extent = repeated ? times : " for " + formatRounded(incident.durationMillis());
+        String extent =
+                repeated ? times : " for " + Durations.format(Duration.ofSeconds(incident.durationMillis() / 1000));
         String summary = switch (incident.kind()) {
             case NO_QUORUM -> "no quorum" + extent;
             case MEMBER_DOWN -> member + " down" + extent;
@@ -179,16 +183,5 @@ final class Timeline {
             case AGENT_DOWN -> "agent down" + times;
         };
         return "Last incident: " + summary;
-    }
-
-    /** Formats a duration in one unit, because an incident is timed only by the health checks around it. */
-    private static String formatRounded(long millis) {
-        Duration duration = Duration.ofMillis(Math.max(0, millis));
-        if (duration.toSeconds() < 100) {
-            return duration.toSeconds() + " s";
-        }
-        return duration.toMinutes() < 100
-                ? duration.plusSeconds(30).toMinutes() + " min"
-                : duration.plusMinutes(30).toHours() + " h";
     }
 }

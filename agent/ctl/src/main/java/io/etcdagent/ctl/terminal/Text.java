@@ -3,7 +3,6 @@ package io.etcdagent.ctl.terminal;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.Locale;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -24,19 +23,6 @@ public final class Text {
         }
         // A host whose data is gone may not know its member.
         return id.equals("0") ? name : name + " (" + id + ')';
-    }
-
-    /** Formats a duration, such as {@code 0.4s}, {@code 12.0s}, {@code 3m05s} or {@code 2h07m}. */
-    public static String formatDuration(Duration duration) {
-        long tenths = Math.max(0, duration.toMillis()) / 100;
-        long seconds = tenths / 10;
-        if (seconds < 60) {
-            return seconds + "." + tenths % 10 + "s";
-        }
-        long minutes = seconds / 60;
-        return minutes < 60
-                ? String.format(Locale.ROOT, "%dm%02ds", minutes, seconds % 60)
-                : String.format(Locale.ROOT, "%dh%02dm", minutes / 60, minutes % 60);
     }
 
     /**

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.NextStep;
@@ -36,6 +37,7 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -193,8 +195,9 @@ public final class AgentRoutes {
         HealthReport report = agent.health().health();
         NodeHealth node = report.node();
         if (node.stale()) {
-            throw ProblemType.NOT_READY.toException("The health report for member " + node.memberName()
-                    + " is stale (last check at " + node.checkedAt() + ", " + node.ageMillis() + " ms ago).");
+            throw ProblemType.NOT_READY.toException(
+                    "The health report for member " + node.memberName() + " is stale (last check at " + node.checkedAt()
+                            + ", " + Durations.format(Duration.ofMillis(node.ageMillis())) + " ago).");
         }
         if (!report.verdict().isWorking()) {
             String reasons = Stream.concat(node.reasons().stream(), report.cluster().reasons().stream())

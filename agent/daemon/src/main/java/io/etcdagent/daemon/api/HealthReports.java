@@ -24,6 +24,7 @@ import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -270,7 +271,7 @@ public record HealthReports(
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
         CachedDisruption.State state = cached.state();
-        long ageSeconds = cached.age().toSeconds();
+        String age = Durations.format(cached.age().withNanos(0));
         Notice notice;
         if (state instanceof CachedDisruption.State.Present present) {
             notice = describe(present.stored().disruption());
@@ -287,8 +288,8 @@ public record HealthReports(
             if (!(state instanceof CachedDisruption.State.NeverRead)) {
                 notice = notice.withDetail(
                         state instanceof CachedDisruption.State.Absent
-                                ? "There was no disruption record " + ageSeconds + " s ago."
-                                : "The disruption record was last read " + ageSeconds + " s ago.");
+                                ? "There was no disruption record " + age + " ago."
+                                : "The disruption record was last read " + age + " ago.");
             }
         }
         return Optional.of(notice.text());

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.host.systemd.Hooks.RunningHook;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.protocol.Durations;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -147,8 +148,8 @@ public final class BackupHooks {
     }
 
     private void report(String name, UnitException cause) {
-        String message = "Backup hook " + directory.resolve(name) + " failed (retrying every " + RETRY_DELAY.toMinutes()
-                + " min): " + cause.getMessage();
+        String message = "Backup hook " + directory.resolve(name) + " failed (retrying every "
+                + Durations.format(RETRY_DELAY) + "): " + cause.getMessage();
         if (!message.equals(errors.put(name, message))) {
             log.warn("{}", message);
         }

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -72,8 +73,8 @@ public record HookRunner(Hooks hooks, Duration timeout) {
 
     public String timeoutMessage(String name) {
         return OperationRequest.isRebootHook(name)
-                ? "Hook '" + name + "' failed: the host did not shut down within " + timeout.toSeconds() + " s."
-                : "Hook '" + name + "' timed out after " + timeout.toSeconds() + " s and was stopped.";
+                ? "Hook '" + name + "' failed: the host did not shut down within " + Durations.format(timeout) + "."
+                : "Hook '" + name + "' timed out after " + Durations.format(timeout) + " and was stopped.";
     }
 
     /**

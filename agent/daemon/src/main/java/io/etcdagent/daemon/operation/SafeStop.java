@@ -21,6 +21,7 @@ import io.etcdagent.daemon.operation.member.LeadershipTransfer;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -226,7 +227,7 @@ public final class SafeStop {
         if (error.isPresent()) {
             throw OperationAbortedException.failed(
                     planned.target().label() + " did not confirm the leadership transfer within "
-                            + TRANSFER_TIMEOUT.toSeconds() + " s: " + error.get());
+                            + Durations.format(TRANSFER_TIMEOUT) + ": " + error.get());
         }
     }
 

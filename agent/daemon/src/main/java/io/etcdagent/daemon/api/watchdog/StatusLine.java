@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.api.watchdog;
 
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.OperationView;
@@ -53,7 +54,7 @@ public final class StatusLine {
     private static String describeHealth(HealthReport health) {
         long minutes = Duration.ofMillis(health.node().ageMillis()).toMinutes();
         if (health.node().stale() && minutes > 0) {
-            return "health is stale (last check " + minutes + " min ago)";
+            return "health is stale (last check " + Durations.format(Duration.ofMinutes(minutes)) + " ago)";
         }
         String verdict = switch (health.verdict()) {
             case HEALTHY -> "healthy";

@@ -6,6 +6,7 @@ import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -53,7 +54,7 @@ public final class CachedWalReader {
         Deadline deadline = Deadline.after(timeout, nanoClock);
         return read(files, () -> {
             if (deadline.isExpired()) {
-                throw new IOException("timed out after " + timeout.toSeconds() + " s in " + files.wal());
+                throw new IOException("timed out after " + Durations.format(timeout) + " in " + files.wal());
             }
         });
     }

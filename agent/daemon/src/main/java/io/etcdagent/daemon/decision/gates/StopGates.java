@@ -29,6 +29,7 @@ import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
@@ -188,7 +189,8 @@ public final class StopGates {
             return Optional.of(fail((cluster.quorum() == Quorum.SERVING
                             ? "The members disagree."
                             : cluster.quorum().describe())
-                    + " The member list was last confirmed " + cluster.listAge().toSeconds() + " s ago."));
+                    + " The member list was last confirmed "
+                    + Durations.format(cluster.listAge().withNanos(0)) + " ago."));
         }
         return cluster.dataLoss()
                 .describeUnsupportedKey()

@@ -17,6 +17,7 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.V2Data;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -157,8 +158,8 @@ public final class UpgradeCheck {
         Deadline deadline = time.after(WAL_READ_TIMEOUT);
         WalSummary.TimeLimit limit = () -> {
             if (deadline.isExpired()) {
-                throw new IOException("reading the WAL took more than " + WAL_READ_TIMEOUT.toSeconds()
-                        + " s; a lower snapshot-count shortens it");
+                throw new IOException("reading the WAL took more than " + Durations.format(WAL_READ_TIMEOUT)
+                        + "; a lower snapshot-count shortens it");
             }
         };
         MemberFiles files = MemberFiles.of(

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
 import io.etcdagent.daemon.etcd.grpc.Credentials.RequiredPermission;
 import io.etcdagent.daemon.etcd.tls.TlsFailure;
+import io.etcdagent.protocol.Durations;
 import io.grpc.Status;
 import io.netty.channel.ConnectTimeoutException;
 import io.netty.handler.ssl.NotSslRecordException;
@@ -75,7 +76,7 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         return switch (kind) {
             case TIMEOUT -> {
                 String duration =
-                        timeout.map(time -> " after " + formatDuration(time)).orElse("");
+                        timeout.map(time -> " after " + Durations.format(time)).orElse("");
                 yield exception(
                         kind, isEtcdError ? action + " failed: " + errorText : "request timed out" + duration, failure);
             }
@@ -152,10 +153,6 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
             case UNIMPLEMENTED -> Kind.REFUSED;
             default -> Kind.UNREACHABLE;
         };
-    }
-
-    static String formatDuration(Duration duration) {
-        return duration.toMillis() % 1000 == 0 ? duration.toSeconds() + " s" : duration.toMillis() + " ms";
     }
 
     /** Describes the innermost recognized cause. gRPC, Netty and the JDK each add a layer of wrapping. */

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
 import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.protocol.Durations;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
 import io.grpc.Status;
@@ -62,7 +63,7 @@ record SnapshotDownload(GrpcErrorMapper errors, Deadline deadline, Duration idle
             }
             String reason = deadline.isExpired()
                     ? "total time limit exceeded"
-                    : "no data was received for " + GrpcErrorMapper.formatDuration(idleTimeout);
+                    : "no data was received for " + Durations.format(idleTimeout);
             throw errors.exception(Kind.TIMEOUT, "snapshot timed out after " + bytes + " bytes: " + reason, e);
         } finally {
             // A no-op if the call has completed.

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.etcd.net;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.systemd.LineTail;
 import io.netty.handler.ssl.JdkSslContext;
 import io.netty.handler.ssl.SslContext;
@@ -202,7 +203,7 @@ public class EtcdHttp {
             if (deadline.isExpired() && stage != Stage.RESOLVE) {
                 throw new ProbeException(
                         stage == Stage.CONNECT ? stage : Stage.TIMEOUT,
-                        "timed out after " + timeout.toMillis() + " ms",
+                        "timed out after " + Durations.format(timeout),
                         e);
             }
             throw new ProbeException(e instanceof ConnectException ? Stage.REFUSED : stage, e.getMessage(), e);

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.host.files;
 
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.protocol.Durations;
 import java.io.IOException;
 import java.io.InterruptedIOException;
 import java.nio.ByteBuffer;
@@ -78,7 +79,7 @@ public final class WriteBehind {
     private void awaitSync() throws IOException {
         try {
             if (worker != null && !worker.join(SYNC_TIMEOUT)) {
-                throw new IOException("the disk has not responded for " + SYNC_TIMEOUT.toMinutes() + " minutes");
+                throw new IOException("the disk has not responded for " + Durations.format(SYNC_TIMEOUT));
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.observation.cluster;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
+import io.etcdagent.protocol.Durations;
 import java.util.Optional;
 
 /** Words what a {@link ClusterView} shows, in the same way for the verdicts, the gates and the diagnosis. */
@@ -36,6 +37,6 @@ public final class ClusterSentences {
     public static Optional<String> describeAbsence(ClusterView view, Member member) {
         return Optional.ofNullable(view.absences().get(member.id()))
                 .map(duration ->
-                        view.name(member) + " has not responded for at least " + Finding.format(duration) + ".");
+                        view.name(member) + " has not responded for at least " + Durations.format(duration) + ".");
     }
 }

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.RepairAction;
 import java.net.URI;
 import java.time.Duration;
@@ -316,7 +317,8 @@ public record Finding(
     public String describeWithSource(ClusterView view) {
         return describe(view)
                 + source.age()
-                        .map(age -> " (reported by " + name(member, view) + ", " + format(age) + " ago)")
+                        .map(age -> " (reported by " + name(member, view) + ", " + Durations.format(age.withNanos(0))
+                                + " ago)")
                         .orElse("")
                 + ".";
     }
@@ -324,13 +326,6 @@ public record Finding(
     /** Describes a change on this host with its old and new values, as complete sentences. */
     public String describeValues(ClusterView view) {
         return "Changed on " + name(member, view) + " since it last worked: " + String.join(" ", clues.details());
-    }
-
-    static String format(Duration duration) {
-        if (duration.toMinutes() < 2) {
-            return duration.toSeconds() + " s";
-        }
-        return duration.toHours() < 2 ? duration.toMinutes() + " min" : duration.toHours() + " h";
     }
 
     private String name(MemberId id, ClusterView view) {

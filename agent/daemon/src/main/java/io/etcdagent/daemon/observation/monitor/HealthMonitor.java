@@ -15,6 +15,7 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
 import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.probe.ClusterProbe;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
@@ -277,7 +278,8 @@ public final class HealthMonitor implements AutoCloseable {
             loop.wake();
             while (!hasSucceeded(sequence)) {
                 if (deadline.isExpired()) {
-                    throw new HealthCheckException("The health check timed out after " + timeout.toMillis() + " ms.");
+                    throw new HealthCheckException(
+                            "The health check timed out after " + Durations.format(timeout) + ".");
                 }
                 waiter.checkFinished().await(deadline.remaining());
             }

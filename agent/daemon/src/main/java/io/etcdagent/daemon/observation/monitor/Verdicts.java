@@ -17,6 +17,7 @@ import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
@@ -117,7 +118,8 @@ public final class Verdicts {
             return reasons;
         }
         Reason stale = Reason.problem(
-                ReasonKind.AGENT, "This report is stale: the last health check was " + age.toSeconds() + " s ago.");
+                ReasonKind.AGENT,
+                "This report is stale: the last health check was " + Durations.format(age.withNanos(0)) + " ago.");
         return Stream.concat(Stream.of(stale), reasons.stream()).toList();
     }
 
@@ -291,7 +293,7 @@ public final class Verdicts {
                 ? Optional.of(Reason.problem(
                                 ReasonKind.MEMBER_LIST,
                                 "The member list is stale (cached "
-                                        + view.listAge().toSeconds() + " s ago).")
+                                        + Durations.format(view.listAge().withNanos(0)) + " ago).")
                         .consequenceIf(view.quorum() != Quorum.SERVING))
                 : Optional.empty();
     }

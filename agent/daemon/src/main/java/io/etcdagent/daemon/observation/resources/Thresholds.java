@@ -25,6 +25,7 @@ import io.etcdagent.protocol.Action.SearchLog;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Action.StartRollout;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -246,8 +247,8 @@ public record Thresholds(
 
     private static String describeEstimate(Optional<Duration> timeUntilQuota) {
         return timeUntilQuota
-                .map(time -> " At the current growth rate, the quota will be reached in "
-                        + formatDuration(seconds(time)) + ".")
+                .map(time ->
+                        " At the current growth rate, the quota will be reached in " + Durations.format(time) + ".")
                 .orElse("");
     }
 
@@ -275,7 +276,7 @@ public record Thresholds(
                 state(warning, false),
                 warning
                         ? compacted + ", and has grown by " + FileSize.format(period.growthBytes()) + " in the last "
-                                + formatDuration(seconds) + " without a compaction."
+                                + Durations.format(Durations.ofSeconds(seconds)) + " without a compaction."
                                 + describeEstimate(timeUntilQuota(node))
                         : compacted + ".",
                 seconds,
@@ -327,7 +328,8 @@ public record Thresholds(
                 check,
                 p99,
                 false,
-                operation + " p99 is " + formatDuration(p99) + " (threshold " + formatDuration(threshold(check)) + ").",
+                operation + " p99 is " + Durations.format(Durations.ofSeconds(p99)) + " (threshold "
+                        + Durations.format(Durations.ofSeconds(threshold(check))) + ").",
                 Step.here("Check for competing I/O", new Shell("iostat -x 5 3; pidstat -d 5 3")),
                 Step.here(
                         "Move etcd's data to a dedicated disk, or raise its I/O priority",
@@ -461,7 +463,7 @@ public record Thresholds(
     private NodeMeasurements requireMeasurement() throws NoResultException {
         NodeMeasurements node = latest.orElseThrow(Thresholds::noMeasurementException);
         if (age.compareTo(MAX_MEASUREMENT_AGE) > 0) {
-            throw new NoResultException("no measurement has completed for " + formatDuration(seconds(age))
+            throw new NoResultException("no measurement has completed for " + Durations.format(age)
                     + ". Check etcd's disk and the agent's log");
         }
         return node;
@@ -499,7 +501,8 @@ public record Thresholds(
     }
 
     private static String formatWindow(List<EtcdMetrics> metrics) {
-        return formatDuration((last(metrics).timestampNanos() - metrics.get(0).timestampNanos()) / 1e9);
+        return Durations.format(
+                Duration.ofNanos(last(metrics).timestampNanos() - metrics.get(0).timestampNanos()));
     }
 
     private static double seconds(Duration duration) {
@@ -508,18 +511,6 @@ public record Thresholds(
 
     private static String formatPercent(double percent) {
         return formatNumber(percent) + "%";
-    }
-
-    /** Formats a duration in the largest unit that yields a value of at least two. */
-    private static String formatDuration(double seconds) {
-        if (seconds < 120) {
-            return seconds < 1 ? formatNumber(seconds * 1000) + " ms" : formatNumber(seconds) + " s";
-        }
-        long minutes = (long) seconds / 60;
-        if (minutes < 120) {
-            return minutes + " min";
-        }
-        return minutes < 2880 ? minutes / 60 + " h" : minutes / 1440 + " d";
     }
 
     /** Formats a number with at most one decimal. */

@@ -22,6 +22,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -420,8 +421,8 @@ public final class ClearAlarmOperation extends Operation {
                         List::isEmpty,
                         run.events()::reportWaiting);
         if (!failedGates.isEmpty()) {
-            String cause = "The cluster is not healthy "
-                    + lifecycle.verifyTimeout().toSeconds() + " s after the defragmentation of " + label + ".";
+            String cause = "The cluster is not healthy " + Durations.format(lifecycle.verifyTimeout())
+                    + " after the defragmentation of " + label + ".";
             throw retryableFailure(DefragmentOperation.withRequestError(notClearedNotice(cause), error), failedGates);
         }
     }

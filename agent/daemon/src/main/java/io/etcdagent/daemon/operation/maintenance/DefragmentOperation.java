@@ -18,6 +18,7 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -103,7 +104,7 @@ public final class DefragmentOperation extends Operation {
             throws InterruptedException {
         Duration timeout = initialStatus.fullScanTimeout();
         run.reportProgress("defragmenting " + label + " (" + FileSize.format(initialStatus.dbSize()) + ", timeout "
-                + timeout.toSeconds() + " s); the member is unresponsive until it finishes");
+                + Durations.format(timeout) + "); the member is unresponsive until it finishes");
         try {
             run.callWithHeartbeat("defragment", () -> member.defragment(timeout));
             return Optional.empty();
@@ -126,7 +127,7 @@ public final class DefragmentOperation extends Operation {
                 lifecycle.newStart(run).awaitHealthy(run.time().after(lifecycle.verifyTimeout()));
         if (!failedGates.isEmpty()) {
             Notice notice = Notice.of(run.node().label() + " is not healthy "
-                    + lifecycle.verifyTimeout().toSeconds() + " s after its defragmentation.");
+                    + Durations.format(lifecycle.verifyTimeout()) + " after its defragmentation.");
             return OperationResult.unfinished(withRequestError(notice, error)
                             .withDetail("Other restarts are blocked until it is healthy.")
                             .withNext(NextStep.findCause())

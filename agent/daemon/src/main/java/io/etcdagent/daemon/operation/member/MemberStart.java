@@ -9,6 +9,7 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.time.Duration;
@@ -103,7 +104,7 @@ public final class MemberStart {
         } catch (UnitException e) {
             startRefused = true;
             listener.reportProgress(
-                    "cannot start etcd, retrying every " + START_RETRY_DELAY.toSeconds() + " s: " + e.getMessage());
+                    "cannot start etcd, retrying every " + Durations.format(START_RETRY_DELAY) + ": " + e.getMessage());
         }
     }
 

@@ -27,6 +27,7 @@ import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -621,8 +622,8 @@ abstract class MemberReplacement extends ResumableOperation {
             if (deadline.isExpired()) {
                 throw stagingFailure(
                         "No data has arrived from the leader for "
-                                + lifecycle.verifyTimeout().toSeconds()
-                                + " s. Check that the other members can reach this host's peer URL.",
+                                + Durations.format(lifecycle.verifyTimeout())
+                                + ". Check that the other members can reach this host's peer URL.",
                         instance);
             }
             reporter.reportIfDue(() -> {
@@ -735,7 +736,7 @@ abstract class MemberReplacement extends ResumableOperation {
             }
             if (deadline.isExpired()) {
                 throw new RetryLaterException(run.node().label() + " has made no progress for "
-                        + lifecycle.verifyTimeout().toSeconds() + " s: " + progress.message());
+                        + Durations.format(lifecycle.verifyTimeout()) + ": " + progress.message());
             }
             reporter.reportIfDue(progress::message);
         }
@@ -917,7 +918,7 @@ abstract class MemberReplacement extends ResumableOperation {
         Optional<EtcdException> error = poller().poll(newDeadline(), () -> attempt(step), Optional::isEmpty);
         if (error.isPresent()) {
             throw new RetryLaterException(
-                    "Cannot " + action + " within " + lifecycle.verifyTimeout().toSeconds() + " s", error.get());
+                    "Cannot " + action + " within " + Durations.format(lifecycle.verifyTimeout()), error.get());
         }
     }
 

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.network.PeerDialer;
 import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.protocol.Durations;
 import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
@@ -110,7 +111,7 @@ public final class PeerCheck {
                             .collect(Collectors.joining(", "))
                     + " has reached this host at "
                     + local.peerUrls().stream().map(URI::toString).collect(Collectors.joining(","))
-                    + " within " + INBOUND_TIMEOUT.toSeconds() + " s. "
+                    + " within " + Durations.format(INBOUND_TIMEOUT) + ". "
                     + listener.lastError()
                             .map(error -> error + ". Check this host's peer certificate.")
                             .orElse("Check the firewalls, listen-peer-urls and initial-advertise-peer-urls."));

@@ -26,6 +26,7 @@ import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
 import io.etcdagent.protocol.Action.StartRollout;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -200,7 +201,7 @@ public final class HostChecks {
     private List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
         GateView noResult = GateView.fail(
                         GateId.ALL_HOSTS_CHECKED,
-                        "The agent did not respond within " + RESULT_TIMEOUT.toSeconds() + " s.")
+                        "The agent did not respond within " + Durations.format(RESULT_TIMEOUT) + ".")
                 .withRemedy(
                         "Make sure that all agents run the same version and that no other check is in progress, then retry.");
         Map<GateView, List<String>> namesByFinding = new LinkedHashMap<>();

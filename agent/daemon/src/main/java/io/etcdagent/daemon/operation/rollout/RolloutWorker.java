@@ -18,6 +18,7 @@ import io.etcdagent.daemon.operation.rollout.AuthorizationLedger.Claim;
 import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -426,8 +427,8 @@ final class RolloutWorker {
             return;
         }
         pendingWorkDeadline = null;
-        Notice notice = blocker.asCauseOf(
-                "The agent was restarted and did not finish its pending work within " + timeout.toSeconds() + " s.");
+        Notice notice = blocker.asCauseOf("The agent was restarted and did not finish its pending work within "
+                + Durations.format(timeout) + ".");
         report(rollout, Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp()));
     }
 

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -74,8 +75,8 @@ final class StallDetector {
     }
 
     private static Notice describeIdleAgent(RolloutMemberView member, AgentView agent) {
-        Notice notice = Notice.of(
-                        Rollout.label(member) + " did not start its step within " + STALL_TIMEOUT.toMinutes() + " min.")
+        Notice notice = Notice.of(Rollout.label(member) + " did not start its step within "
+                        + Durations.format(STALL_TIMEOUT) + ".")
                 .withDetail("Its agent (version " + agent.agentVersion() + ") is running on " + agent.host() + ".");
         return member.message().isEmpty()
                 ? notice.withNext(RolloutNextSteps.AGENT_LOG.on(agent.host()))
@@ -85,7 +86,7 @@ final class StallDetector {
     private Notice describeMissingAgent(RolloutMemberView member, boolean rebooting) {
         return rebooting
                 ? Notice.of(Rollout.label(member) + " did not return from its reboot within "
-                                + rebootTimeout.toSeconds() + " s.")
+                                + Durations.format(rebootTimeout) + ".")
                         .withDetail("Check the console of its host.")
                 : Notice.of(Rollout.label(member) + " has no running agent.")
                         .withNext(RolloutNextSteps.START_AGENT.on(member.name()));

@@ -20,6 +20,7 @@ import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView.BackupTask;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -153,7 +154,7 @@ public final class UpgradeSteps {
                     new UpgradeBackup(localMember.name(), file.get().toString()));
         }
         String cause = task.state() == OperationState.RUNNING
-                ? "It did not finish within " + BACKUP_TIMEOUT.toMinutes() + " min."
+                ? "It did not finish within " + Durations.format(BACKUP_TIMEOUT) + "."
                 : task.message();
         return fail(
                 rollout,

@@ -320,7 +320,7 @@ class RecoverGatesTest extends AbstractGatesTest {
         assertMessages(
                 localDown().listAge(Duration.ofMinutes(5)),
                 GateId.CLUSTER_REACHABLE,
-                "The member list was last confirmed 300 s ago.");
+                "The member list was last confirmed 5 min ago.");
         assertMessages(
                 ClusterFixture.withFailedLocalMember(5).unreachable(3).unreachable(4),
                 GateId.QUORUM_AFTER_STOP,

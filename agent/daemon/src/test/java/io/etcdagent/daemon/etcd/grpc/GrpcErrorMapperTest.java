@@ -81,7 +81,7 @@ class GrpcErrorMapperTest {
     @Test
     void map_timeout_reportsDurationAndEndpoint() {
         assertEquals(
-                "request timed out after 1500 ms (http://127.0.0.1:2379)",
+                "request timed out after 1.5 s (http://127.0.0.1:2379)",
                 map(Status.DEADLINE_EXCEEDED.withDescription("context timed out"))
                         .getMessage());
     }

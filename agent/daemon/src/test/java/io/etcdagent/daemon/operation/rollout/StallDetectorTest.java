@@ -102,7 +102,7 @@ final class StallDetectorTest {
         assertFalse(pausesWithin(REBOOT_TIMEOUT.minus(POLL_INTERVAL)));
         assertTrue(pausesWithin(POLL_INTERVAL.multipliedBy(2)));
         assertTrue(
-                poll().view().message().contains("did not return from its reboot within 600 s"),
+                poll().view().message().contains("did not return from its reboot within 10 min"),
                 poll().view().message());
     }
 
