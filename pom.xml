@@ -43,6 +43,7 @@
     <protobuf.version>3.25.9</protobuf.version>
     <httpcore.version>5.5.1</httpcore.version>
     <avaje-jsonb.version>3.11</avaje-jsonb.version>
+    <record-builder.version>52</record-builder.version>
     <picocli.version>4.7.7</picocli.version>
     <slf4j.version>2.0.20</slf4j.version>
     <jspecify.version>1.0.1</jspecify.version>
@@ -169,6 +170,13 @@
         <version>${avaje-jsonb.version}</version>
       </dependency>
       <dependency>
+        <!-- Only annotations, which the compiler discards. -->
+        <groupId>io.soabase.record-builder</groupId>
+        <artifactId>record-builder-core</artifactId>
+        <version>${record-builder.version}</version>
+        <scope>provided</scope>
+      </dependency>
+      <dependency>
         <groupId>info.picocli</groupId>
         <artifactId>picocli</artifactId>
         <version>${picocli.version}</version>
@@ -268,6 +276,11 @@
               <arg>-Xlint:all,-processing,-classfile,-serial,-requires-automatic</arg>
             </compilerArgs>
             <annotationProcessorPaths>
+              <path>
+                <groupId>io.soabase.record-builder</groupId>
+                <artifactId>record-builder-processor</artifactId>
+                <version>${record-builder.version}</version>
+              </path>
               <path>
                 <groupId>io.avaje</groupId>
                 <artifactId>avaje-jsonb-generator</artifactId>

@@ -2,6 +2,7 @@ package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.LockView.DisruptionView;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -21,6 +22,8 @@ import org.jspecify.annotations.Nullable;
  * @param lastIncident the last incident that has ended within a day, if any
  */
 @Json
+@RecordBuilder
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false, enableWither = false)
 public record HealthReport(
         Verdict verdict,
         ClusterHealth cluster,
@@ -37,37 +40,11 @@ public record HealthReport(
         @Nullable LastIncident lastIncident) {
 
     public HealthReport withReasons(List<Reason> newReasons) {
-        return new HealthReport(
-                verdict,
-                cluster,
-                members,
-                node,
-                newReasons,
-                findings,
-                operation,
-                disruption,
-                rollout,
-                coordinationWarning,
-                checks,
-                next,
-                lastIncident);
+        return HealthReportBuilder.builder(this).reasons(newReasons).build();
     }
 
     public HealthReport withSteps(List<CheckView> newChecks, List<NextStep> steps) {
-        return new HealthReport(
-                verdict,
-                cluster,
-                members,
-                node,
-                reasons,
-                findings,
-                operation,
-                disruption,
-                rollout,
-                coordinationWarning,
-                newChecks,
-                steps,
-                lastIncident);
+        return HealthReportBuilder.builder(this).checks(newChecks).next(steps).build();
     }
 
     /** Creates a report whose overall verdict is derived from the cluster and node verdicts. */

@@ -1,9 +1,9 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.time.Duration;
 import java.util.List;
-import java.util.function.Consumer;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -31,6 +31,8 @@ import org.jspecify.annotations.Nullable;
  * @param contents for {@link RebuildStep#CHECK_JOIN}, what the source has reported
  */
 @Json
+@RecordBuilder
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false)
 public record OperationRequest(
         OperationKind kind,
         @Nullable String reason,
@@ -48,7 +50,8 @@ public record OperationRequest(
         @Nullable String targetVersion,
         @Nullable List<String> acceptLoss,
         @Nullable RebuildStep step,
-        @Nullable SourceContents contents) {
+        @Nullable SourceContents contents)
+        implements OperationRequestBuilder.With {
 
     /** The hook that reboots the host. */
     public static final String REBOOT = "reboot";
@@ -67,76 +70,12 @@ public record OperationRequest(
 
     /** Returns a request with default options. */
     public static OperationRequest of(OperationKind kind) {
-        return new Builder(kind).build();
+        return OperationRequestBuilder.builder().kind(kind).build();
     }
 
     /** Returns whether this is a stop that gives up the member's data, and so its place in the quorum, for a rebuild on another host. */
     public boolean stopsForRebuild() {
         return kind == OperationKind.STOP && acceptLoss != null;
-    }
-
-    public OperationRequest withReason(@Nullable String value) {
-        return copy(builder -> builder.reason = value);
-    }
-
-    public OperationRequest withHook(@Nullable String value) {
-        return copy(builder -> builder.hook = value);
-    }
-
-    public OperationRequest withIfRequired(boolean value) {
-        return copy(builder -> builder.ifRequired = value);
-    }
-
-    public OperationRequest withSettleSeconds(@Nullable Double value) {
-        return copy(builder -> builder.settleSeconds = value);
-    }
-
-    public OperationRequest withDryRun(boolean value) {
-        return copy(builder -> builder.dryRun = value);
-    }
-
-    public OperationRequest withAllowOutage(boolean value) {
-        return copy(builder -> builder.allowOutage = value);
-    }
-
-    public OperationRequest withOverrides(@Nullable List<String> value) {
-        return copy(builder -> builder.overrides = value);
-    }
-
-    public OperationRequest withKeepRevisions(@Nullable Long value) {
-        return copy(builder -> builder.keepRevisions = value);
-    }
-
-    public OperationRequest withCluster(@Nullable String value) {
-        return copy(builder -> builder.cluster = value);
-    }
-
-    public OperationRequest withBackup(@Nullable String value) {
-        return copy(builder -> builder.backup = value);
-    }
-
-    public OperationRequest withMember(@Nullable String value) {
-        return copy(builder -> builder.member = value);
-    }
-
-    public OperationRequest withEndpoint(@Nullable String value) {
-        return copy(builder -> builder.endpoint = value);
-    }
-
-    public OperationRequest withTargetVersion(@Nullable String value) {
-        return copy(builder -> builder.targetVersion = value);
-    }
-
-    public OperationRequest withAcceptLoss(@Nullable List<String> value) {
-        return copy(builder -> builder.acceptLoss = value);
-    }
-
-    public OperationRequest withStep(@Nullable RebuildStep value) {
-        return copy(builder -> builder.step = value);
-    }
-
-    public OperationRequest withContents(@Nullable SourceContents value) {
-        return copy(builder -> builder.contents = value);
     }
 
     /**
@@ -151,78 +90,5 @@ public record OperationRequest(
                 .withReason(reason)
                 .withSettleSeconds(settleSeconds)
                 .withOverrides(applicable.isEmpty() ? null : applicable);
-    }
-
-    private OperationRequest copy(Consumer<Builder> change) {
-        Builder builder = Builder.from(this);
-        change.accept(builder);
-        return builder.build();
-    }
-
-    private static final class Builder {
-
-        private final OperationKind kind;
-        private @Nullable String reason;
-        private @Nullable String hook;
-        private boolean ifRequired;
-        private @Nullable Double settleSeconds;
-        private boolean dryRun;
-        private boolean allowOutage;
-        private @Nullable List<String> overrides;
-        private @Nullable Long keepRevisions;
-        private @Nullable String cluster;
-        private @Nullable String backup;
-        private @Nullable String member;
-        private @Nullable String endpoint;
-        private @Nullable String targetVersion;
-        private @Nullable List<String> acceptLoss;
-        private @Nullable RebuildStep step;
-        private @Nullable SourceContents contents;
-
-        Builder(OperationKind kind) {
-            this.kind = kind;
-        }
-
-        static Builder from(OperationRequest request) {
-            Builder builder = new Builder(request.kind);
-            builder.reason = request.reason;
-            builder.hook = request.hook;
-            builder.ifRequired = request.ifRequired;
-            builder.settleSeconds = request.settleSeconds;
-            builder.dryRun = request.dryRun;
-            builder.allowOutage = request.allowOutage;
-            builder.overrides = request.overrides;
-            builder.keepRevisions = request.keepRevisions;
-            builder.cluster = request.cluster;
-            builder.backup = request.backup;
-            builder.member = request.member;
-            builder.endpoint = request.endpoint;
-            builder.targetVersion = request.targetVersion;
-            builder.acceptLoss = request.acceptLoss;
-            builder.step = request.step;
-            builder.contents = request.contents;
-            return builder;
-        }
-
-        OperationRequest build() {
-            return new OperationRequest(
-                    kind,
-                    reason,
-                    hook,
-                    ifRequired,
-                    settleSeconds,
-                    dryRun,
-                    allowOutage,
-                    overrides,
-                    keepRevisions,
-                    cluster,
-                    backup,
-                    member,
-                    endpoint,
-                    targetVersion,
-                    acceptLoss,
-                    step,
-                    contents);
-        }
     }
 }

@@ -1,8 +1,8 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.util.List;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,6 +17,8 @@ import org.jspecify.annotations.Nullable;
  * @param overrides the soft gates to override on every member. Only {@code preflight} is allowed
  */
 @Json
+@RecordBuilder
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false)
 public record RolloutRequest(
         @Nullable RolloutKind kind,
         @Nullable String reason,
@@ -27,94 +29,16 @@ public record RolloutRequest(
         @Nullable String targetVersion,
         boolean dryRun,
         @Nullable String window,
-        @Nullable List<String> overrides) {
+        @Nullable List<String> overrides)
+        implements RolloutRequestBuilder.With {
 
     /** Returns a request with no fields set, which restarts all members. */
     public static RolloutRequest defaults() {
-        return new Builder(null).build();
+        return RolloutRequestBuilder.builder().build();
     }
 
     /** Returns a request for all members with default options. */
     public static RolloutRequest of(RolloutKind kind) {
-        return new Builder(kind).build();
-    }
-
-    public RolloutRequest withReason(@Nullable String value) {
-        return copy(builder -> builder.reason = value);
-    }
-
-    public RolloutRequest withHook(@Nullable String value) {
-        return copy(builder -> builder.hook = value);
-    }
-
-    public RolloutRequest withIfRequired(boolean value) {
-        return copy(builder -> builder.ifRequired = value);
-    }
-
-    public RolloutRequest withSettleSeconds(@Nullable Double value) {
-        return copy(builder -> builder.settleSeconds = value);
-    }
-
-    public RolloutRequest withMembers(@Nullable List<String> value) {
-        return copy(builder -> builder.members = value);
-    }
-
-    public RolloutRequest withTargetVersion(@Nullable String value) {
-        return copy(builder -> builder.targetVersion = value);
-    }
-
-    public RolloutRequest withDryRun(boolean value) {
-        return copy(builder -> builder.dryRun = value);
-    }
-
-    public RolloutRequest withWindow(@Nullable String value) {
-        return copy(builder -> builder.window = value);
-    }
-
-    public RolloutRequest withOverrides(@Nullable List<String> value) {
-        return copy(builder -> builder.overrides = value);
-    }
-
-    private RolloutRequest copy(Consumer<Builder> change) {
-        Builder builder = Builder.from(this);
-        change.accept(builder);
-        return builder.build();
-    }
-
-    private static final class Builder {
-
-        private final @Nullable RolloutKind kind;
-        private @Nullable String reason;
-        private @Nullable String hook;
-        private boolean ifRequired;
-        private @Nullable Double settleSeconds;
-        private @Nullable List<String> members;
-        private @Nullable String targetVersion;
-        private boolean dryRun;
-        private @Nullable String window;
-        private @Nullable List<String> overrides;
-
-        Builder(@Nullable RolloutKind kind) {
-            this.kind = kind;
-        }
-
-        static Builder from(RolloutRequest request) {
-            Builder builder = new Builder(request.kind);
-            builder.reason = request.reason;
-            builder.hook = request.hook;
-            builder.ifRequired = request.ifRequired;
-            builder.settleSeconds = request.settleSeconds;
-            builder.members = request.members;
-            builder.targetVersion = request.targetVersion;
-            builder.dryRun = request.dryRun;
-            builder.window = request.window;
-            builder.overrides = request.overrides;
-            return builder;
-        }
-
-        RolloutRequest build() {
-            return new RolloutRequest(
-                    kind, reason, hook, ifRequired, settleSeconds, members, targetVersion, dryRun, window, overrides);
-        }
+        return RolloutRequestBuilder.builder().kind(kind).build();
     }
 }

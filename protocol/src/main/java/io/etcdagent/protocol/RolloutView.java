@@ -2,6 +2,7 @@ package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.util.Comparator;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -20,6 +21,13 @@ import org.jspecify.annotations.Nullable;
  * @param notice the structured form of the message
  */
 @Json
+@RecordBuilder
+@RecordBuilder.Options(
+        defaultNotNull = true,
+        addStaticBuilder = false,
+        enableGetters = false,
+        enableWither = false,
+        publicBuilderConstructors = true)
 public record RolloutView(
         String id,
         RolloutKind kind,
@@ -162,162 +170,58 @@ public record RolloutView(
     @Json
     public record RolloutPause(@Nullable String pausedBy, String reason, String since) {}
 
-    public static Builder builder(String id, RolloutKind kind, String requestedBy, String createdAt) {
-        return new Builder(id, kind, requestedBy, createdAt);
+    /** Returns a builder for a running rollout without members. */
+    public static RolloutViewBuilder builder(String id, RolloutKind kind, String requestedBy, String createdAt) {
+        return new NoticeBuilder()
+                .id(id)
+                .kind(kind)
+                .requestedBy(requestedBy)
+                .createdAt(createdAt)
+                .state(RolloutState.RUNNING)
+                .message("")
+                .reason("")
+                .notes(List.of())
+                .gates(List.of())
+                .members(List.of());
     }
 
-    public Builder toBuilder() {
-        Builder builder = builder(id, kind, requestedBy, createdAt)
-                .state(state)
-                .reason(reason)
-                .endedAt(endedAt)
-                .hook(hook)
-                .ifRequired(ifRequired)
-                .settleMillis(settleMillis)
-                .upgrade(upgrade)
-                .window(window)
-                .overrides(overrides)
-                .pause(pause)
-                .notes(notes)
-                .gates(gates)
-                .members(members)
-                .revision(revision);
-        builder.message = message;
-        builder.notice = notice;
-        return builder;
+    public RolloutViewBuilder toBuilder() {
+        return new NoticeBuilder(this);
     }
 
-    /** Builds a {@link RolloutView}. The default state is {@code RUNNING}. */
-    public static final class Builder {
+    /** Uses the text of the notice as the message. */
+    private static final class NoticeBuilder extends RolloutViewBuilder {
 
-        private final String id;
-        private final RolloutKind kind;
-        private final String requestedBy;
-        private final String createdAt;
-        private String message = "";
-        private @Nullable Notice notice;
-        private RolloutState state = RolloutState.RUNNING;
-        private String reason = "";
-        private @Nullable String endedAt;
-        private @Nullable String hook;
-        private boolean ifRequired;
-        private long settleMillis;
-        private @Nullable UpgradeView upgrade;
-        private @Nullable String window;
-        private @Nullable List<String> overrides;
-        private @Nullable RolloutPause pause;
-        private List<String> notes = List.of();
-        private List<GateView> gates = List.of();
-        private List<RolloutMemberView> members = List.of();
-        private long revision;
+        NoticeBuilder() {}
 
-        private Builder(String id, RolloutKind kind, String requestedBy, String createdAt) {
-            this.id = id;
-            this.kind = kind;
-            this.requestedBy = requestedBy;
-            this.createdAt = createdAt;
-        }
-
-        /** Sets the notice and uses its text as the message. */
-        public Builder notice(Notice notice) {
-            this.notice = notice;
-            this.message = notice.text();
-            return this;
-        }
-
-        public Builder state(RolloutState state) {
-            this.state = state;
-            return this;
-        }
-
-        public Builder reason(String reason) {
-            this.reason = reason;
-            return this;
-        }
-
-        public Builder endedAt(@Nullable String endedAt) {
-            this.endedAt = endedAt;
-            return this;
-        }
-
-        public Builder hook(@Nullable String hook) {
-            this.hook = hook;
-            return this;
-        }
-
-        public Builder ifRequired(boolean ifRequired) {
-            this.ifRequired = ifRequired;
-            return this;
-        }
-
-        public Builder settleMillis(long settleMillis) {
-            this.settleMillis = settleMillis;
-            return this;
-        }
-
-        public Builder upgrade(@Nullable UpgradeView upgrade) {
-            this.upgrade = upgrade;
-            return this;
-        }
-
-        public Builder window(@Nullable String window) {
-            this.window = window;
-            return this;
-        }
-
-        public Builder overrides(@Nullable List<String> overrides) {
-            this.overrides = overrides;
-            return this;
-        }
-
-        public Builder pause(@Nullable RolloutPause pause) {
-            this.pause = pause;
-            return this;
-        }
-
-        public Builder notes(List<String> notes) {
-            this.notes = notes;
-            return this;
-        }
-
-        public Builder gates(List<GateView> gates) {
-            this.gates = gates;
-            return this;
-        }
-
-        public Builder members(List<RolloutMemberView> members) {
-            this.members = members;
-            return this;
-        }
-
-        public Builder revision(long revision) {
-            this.revision = revision;
-            return this;
-        }
-
-        public RolloutView build() {
-            return new RolloutView(
-                    id,
-                    kind,
-                    state,
-                    message,
-                    reason,
-                    requestedBy,
-                    createdAt,
-                    endedAt,
-                    hook,
-                    ifRequired,
-                    settleMillis,
+        NoticeBuilder(RolloutView view) {
+            super(
+                    view.id(),
+                    view.kind(),
+                    view.state(),
+                    view.message(),
+                    view.reason(),
+                    view.requestedBy(),
+                    view.createdAt(),
+                    view.endedAt(),
+                    view.hook(),
+                    view.ifRequired(),
+                    view.settleMillis(),
                     /* failureBudget= */ 0,
-                    upgrade,
-                    window,
-                    overrides,
-                    pause,
-                    notes,
-                    gates,
-                    members,
-                    revision,
-                    notice);
+                    view.upgrade(),
+                    view.window(),
+                    view.overrides(),
+                    view.pause(),
+                    view.notes(),
+                    view.gates(),
+                    view.members(),
+                    view.revision(),
+                    view.notice());
+        }
+
+        @Override
+        public RolloutViewBuilder notice(@Nullable Notice notice) {
+            return super.notice(notice).message(notice == null ? "" : notice.text());
         }
     }
 }

@@ -94,7 +94,7 @@ class LayersTest {
     private static final String ADAPTERS = "jsonb";
 
     /** The shipped classes of all modules. */
-    private static final JavaClasses CLASSES = new ClassFileImporter()
+    static final JavaClasses CLASSES = new ClassFileImporter()
             .withImportOption(ImportOption.Predefined.DO_NOT_INCLUDE_TESTS)
             .withImportOption(location -> !location.contains("/testkit/") && !location.contains("-tests.jar"))
             .importPackages("io.etcdagent");

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Marks;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FailureTolerance;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -47,6 +48,13 @@ import java.util.stream.Stream;
  * @param bootstrapping whether this agent has never reached a member, and has the list from local data that ends before
  *     the first election
  */
+@RecordBuilder
+@RecordBuilder.Options(
+        defaultNotNull = true,
+        addStaticBuilder = false,
+        enableGetters = false,
+        enableWither = false,
+        publicBuilderConstructors = true)
 public record ClusterView(
         Optional<MemberList> members,
         Duration listAge,
@@ -78,30 +86,23 @@ public record ClusterView(
             Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK, Symptom.PACKET_LOSS);
 
     /** Returns a builder for a view that is initially empty. */
-    public static Builder builder() {
-        return new Builder();
+    public static ClusterViewBuilder builder() {
+        return new RankingBuilder()
+                .listAge(Duration.ZERO)
+                .listAgeAtStart(Duration.ZERO)
+                .foreignAddresses(Set.of())
+                .observations(List.of())
+                .alarms(List.of())
+                .dataLoss(DataLoss.NONE)
+                .marks(Marks.NONE)
+                .otherClusters(List.of())
+                .findings(List.of())
+                .absences(Map.of())
+                .missingInitialPeers(List.of());
     }
 
-    public Builder toBuilder() {
-        return builder()
-                .members(members)
-                .listAge(listAge)
-                .listAgeAtStart(listAgeAtStart)
-                .localId(localId)
-                .originalId(originalId)
-                .foreignAddresses(foreignAddresses)
-                .observations(observations)
-                .alarms(alarms)
-                .alarmsFailure(alarmsFailure)
-                .observedAtNanos(observedAtNanos)
-                .clusterMismatch(clusterMismatch)
-                .dataLoss(dataLoss)
-                .marks(marks)
-                .otherClusters(otherClusters)
-                .findings(findings)
-                .absences(absences)
-                .missingInitialPeers(missingInitialPeers)
-                .bootstrapping(bootstrapping);
+    public ClusterViewBuilder toBuilder() {
+        return new RankingBuilder(this);
     }
 
     /**
@@ -776,172 +777,64 @@ public record ClusterView(
         return Optional.empty();
     }
 
-    /** Builds a {@link ClusterView}. */
-    public static final class Builder {
+    /** Returns the findings, with those about client connections derived anew from the observations. */
+    private List<Finding> allFindings() {
+        List<Finding> clientFailures = Finding.merge(observations.stream()
+                .flatMap(observation -> observation.tlsFailure().stream()
+                        .map(failure -> Finding.of(
+                                        Symptom.of(failure),
+                                        localId.orElse(MemberId.NONE),
+                                        List.of(observation.member().id()),
+                                        new Detail.Port(
+                                                observation
+                                                        .endpoint()
+                                                        .map(UrlHost::port)
+                                                        .orElse(0),
+                                                /* client= */ true))
+                                .from(Finding.Source.CLIENT))));
+        return Stream.concat(
+                        clientFailures.stream(),
+                        findings.stream().filter(finding -> !finding.source().clientPort()))
+                .toList();
+    }
 
-        private Optional<MemberList> members = Optional.empty();
-        private Duration listAge = Duration.ZERO;
-        private Duration listAgeAtStart = Duration.ZERO;
-        private Optional<MemberId> localId = Optional.empty();
-        private Optional<MemberId> originalId = Optional.empty();
-        private Set<MemberId> foreignAddresses = Set.of();
-        private List<MemberObservation> observations = List.of();
-        private List<Alarm> alarms = List.of();
-        private Optional<String> alarmsFailure = Optional.empty();
-        private long observedAtNanos;
-        private Optional<ClusterMismatch> clusterMismatch = Optional.empty();
-        private DataLoss dataLoss = DataLoss.NONE;
-        private Marks marks = Marks.NONE;
-        private List<OtherCluster> otherClusters = List.of();
-        private List<Finding> findings = List.of();
-        private Map<MemberId, Duration> absences = Map.of();
+    /** Completes the findings, and puts them in the order of their {@link Rank}. */
+    private static final class RankingBuilder extends ClusterViewBuilder {
 
-        private List<String> missingInitialPeers = List.of();
-        private boolean bootstrapping;
+        RankingBuilder() {}
 
-        private Builder() {}
-
-        public Builder members(Optional<MemberList> members) {
-            this.members = members;
-            return this;
+        RankingBuilder(ClusterView view) {
+            super(
+                    view.members(),
+                    view.listAge(),
+                    view.listAgeAtStart(),
+                    view.localId(),
+                    view.originalId(),
+                    view.foreignAddresses(),
+                    view.observations(),
+                    view.alarms(),
+                    view.alarmsFailure(),
+                    view.observedAtNanos(),
+                    view.clusterMismatch(),
+                    view.dataLoss(),
+                    view.marks(),
+                    view.otherClusters(),
+                    view.findings(),
+                    view.absences(),
+                    view.missingInitialPeers(),
+                    view.bootstrapping());
         }
 
-        public Builder listAge(Duration listAge) {
-            this.listAge = listAge;
-            return this;
-        }
-
-        public Builder listAgeAtStart(Duration listAgeAtStart) {
-            this.listAgeAtStart = listAgeAtStart;
-            return this;
-        }
-
-        public Builder localId(Optional<MemberId> localId) {
-            this.localId = localId;
-            return this;
-        }
-
-        public Builder originalId(Optional<MemberId> originalId) {
-            this.originalId = originalId;
-            return this;
-        }
-
-        public Builder foreignAddresses(Set<MemberId> foreignAddresses) {
-            this.foreignAddresses = foreignAddresses;
-            return this;
-        }
-
-        public Builder observations(List<MemberObservation> observations) {
-            this.observations = observations;
-            return this;
-        }
-
-        public Builder alarms(List<Alarm> alarms) {
-            this.alarms = alarms;
-            return this;
-        }
-
-        public Builder alarmsFailure(Optional<String> alarmsFailure) {
-            this.alarmsFailure = alarmsFailure;
-            return this;
-        }
-
-        public Builder observedAtNanos(long observedAtNanos) {
-            this.observedAtNanos = observedAtNanos;
-            return this;
-        }
-
-        public Builder clusterMismatch(Optional<ClusterMismatch> clusterMismatch) {
-            this.clusterMismatch = clusterMismatch;
-            return this;
-        }
-
-        public Builder dataLoss(DataLoss dataLoss) {
-            this.dataLoss = dataLoss;
-            return this;
-        }
-
-        public Builder marks(Marks marks) {
-            this.marks = marks;
-            return this;
-        }
-
-        public Builder otherClusters(List<OtherCluster> otherClusters) {
-            this.otherClusters = otherClusters;
-            return this;
-        }
-
-        /** Sets the findings, except those about client connections: {@link #build} derives them from observations. */
-        public Builder findings(List<Finding> findings) {
-            this.findings = findings.stream()
-                    .filter(finding -> !finding.source().clientPort())
-                    .toList();
-            return this;
-        }
-
-        public Builder absences(Map<MemberId, Duration> absences) {
-            this.absences = absences;
-            return this;
-        }
-
-        public Builder bootstrapping(boolean bootstrapping) {
-            this.bootstrapping = bootstrapping;
-            return this;
-        }
-
-        public Builder missingInitialPeers(List<String> missingInitialPeers) {
-            this.missingInitialPeers = missingInitialPeers;
-            return this;
-        }
-
-        private List<Finding> allFindings() {
-            List<Finding> clientFailures = Finding.merge(observations.stream()
-                    .flatMap(observation -> observation.tlsFailure().stream()
-                            .map(failure -> Finding.of(
-                                            Symptom.of(failure),
-                                            localId.orElse(MemberId.NONE),
-                                            List.of(observation.member().id()),
-                                            new Detail.Port(
-                                                    observation
-                                                            .endpoint()
-                                                            .map(UrlHost::port)
-                                                            .orElse(0),
-                                                    /* client= */ true))
-                                    .from(Finding.Source.CLIENT))));
-            return Stream.concat(clientFailures.stream(), findings.stream()).toList();
-        }
-
-        /** Returns the view, with the findings in the order of their {@link Rank}. */
+        @Override
         public ClusterView build() {
-            ClusterView unranked = build(allFindings());
+            ClusterView given = super.build();
+            ClusterViewBuilder copy = ClusterViewBuilder.builder(given);
+            ClusterView unranked = copy.findings(given.allFindings()).build();
             Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
-            return unranked.findings().size() < 2
-                    ? unranked
-                    : build(unranked.findings().stream()
-                            .sorted(byRank.thenComparing(Finding::symptom))
-                            .toList());
-        }
-
-        private ClusterView build(List<Finding> allFindings) {
-            return new ClusterView(
-                    members,
-                    listAge,
-                    listAgeAtStart,
-                    localId,
-                    originalId,
-                    foreignAddresses,
-                    observations,
-                    alarms,
-                    alarmsFailure,
-                    observedAtNanos,
-                    clusterMismatch,
-                    dataLoss,
-                    marks,
-                    otherClusters,
-                    allFindings,
-                    absences,
-                    missingInitialPeers,
-                    bootstrapping);
+            List<Finding> ranked = unranked.findings().stream()
+                    .sorted(byRank.thenComparing(Finding::symptom))
+                    .toList();
+            return copy.findings(ranked).build();
         }
     }
 }

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterViewBuilder;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import java.net.URI;
 import java.nio.file.Files;
@@ -132,7 +133,7 @@ public final class MemberCache {
 
     /** Returns a view with only the cached members. The view is empty if the current user cannot read the cache. */
     public static ClusterView loadView(Path stateDirectory, Time time) {
-        ClusterView.Builder view = ClusterView.builder();
+        ClusterViewBuilder view = ClusterView.builder();
         if (Files.isReadable(stateDirectory.resolve(FILE_NAME))) {
             MemberCache cache = new MemberCache(stateDirectory, time);
             view.members(cache.list())

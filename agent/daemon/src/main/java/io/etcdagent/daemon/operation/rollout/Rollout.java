@@ -25,6 +25,7 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutView.UpgradeBackup;
 import io.etcdagent.protocol.RolloutView.UpgradeView;
+import io.etcdagent.protocol.RolloutViewBuilder;
 import java.time.Instant;
 import java.time.ZonedDateTime;
 import java.util.ArrayList;
@@ -390,13 +391,13 @@ public record Rollout(
 
     /** Returns the rollout as it is written to etcd. Its members are always in that form. */
     Rollout toStored() {
-        RolloutView.Builder builder = view.toBuilder()
+        RolloutViewBuilder builder = view.toBuilder()
                 .gates(view.gates().stream().map(GateView::toStored).toList());
         Notice notice = view.notice();
         return withView(notice == null ? builder : builder.notice(notice.toStored()));
     }
 
-    private Rollout withView(RolloutView.Builder builder) {
+    private Rollout withView(RolloutViewBuilder builder) {
         return new Rollout(
                 clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window, authorization);
     }

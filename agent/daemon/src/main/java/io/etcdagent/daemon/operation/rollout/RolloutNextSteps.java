@@ -10,6 +10,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.RolloutViewBuilder;
 import java.util.List;
 import java.util.Objects;
 
@@ -34,7 +35,7 @@ final class RolloutNextSteps {
 
     /** Returns a copy of a stored rollout that suggests only the allowed steps. */
     static RolloutView sanitize(RolloutView stored) {
-        RolloutView.Builder view = stored.toBuilder()
+        RolloutViewBuilder view = stored.toBuilder()
                 .gates(sanitizeGates(stored.gates()))
                 .members(stored.members().stream()
                         .map(RolloutNextSteps::sanitize)

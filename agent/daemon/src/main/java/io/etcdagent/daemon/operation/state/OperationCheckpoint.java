@@ -9,13 +9,13 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -40,6 +40,8 @@ import org.jspecify.annotations.Nullable;
  * @param outcome null while the operation is running; use {@link #findOutcome}
  */
 @Json
+@RecordBuilder
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false, enableWither = false)
 public record OperationCheckpoint(
         String operationId,
         OperationKind kind,
@@ -126,43 +128,44 @@ public record OperationCheckpoint(
     }
 
     public OperationCheckpoint withPhase(Phase newPhase) {
-        return withPrevious(null).copy(builder -> builder.phase = newPhase);
+        return toBuilder().previous(null).phase(newPhase).build();
     }
 
     /** Ends the operation. The state and the outcome change together, so that a crash cannot separate them. */
     public OperationCheckpoint end(OperationState finalState, OperationOutcome finalOutcome) {
-        return withPrevious(null).copy(builder -> {
-            builder.state = finalState;
-            builder.outcome = finalOutcome;
-        });
+        return toBuilder()
+                .previous(null)
+                .state(finalState)
+                .outcome(finalOutcome)
+                .build();
     }
 
     public OperationCheckpoint withPreviousInvocationId(@Nullable String invocationId) {
-        return withPrevious(null).copy(builder -> builder.previousInvocationId = invocationId);
+        return toBuilder().previous(null).previousInvocationId(invocationId).build();
     }
 
     public OperationCheckpoint withReplacement(ReplacementPlan plan) {
-        return withPrevious(null).copy(builder -> builder.replacement = plan);
+        return toBuilder().previous(null).replacement(plan).build();
     }
 
     public OperationCheckpoint withJoin(JoinPlan plan) {
-        return copy(builder -> builder.join = plan);
+        return toBuilder().join(plan).build();
     }
 
     public OperationCheckpoint withOldDataRedundant(boolean redundant) {
-        return copy(builder -> builder.oldDataRedundant = redundant);
+        return toBuilder().oldDataRedundant(redundant).build();
     }
 
     public OperationCheckpoint withPrevious(@Nullable OperationCheckpoint unfinished) {
-        return copy(builder -> builder.previous = unfinished);
+        return toBuilder().previous(unfinished).build();
     }
 
     public OperationCheckpoint withBaseline(Baseline newBaseline) {
-        return copy(builder -> builder.baseline = newBaseline);
+        return toBuilder().baseline(newBaseline).build();
     }
 
     public OperationCheckpoint withHoldDownReason(@Nullable String newReason) {
-        return copy(builder -> builder.holdDownReason = newReason);
+        return toBuilder().holdDownReason(newReason).build();
     }
 
     /** Returns the checkpoint to write if this operation ends without any effect. */
@@ -264,65 +267,7 @@ public record OperationCheckpoint(
         return "removed-" + memberId + "-" + SUFFIX_TIME_FORMAT.format(Instant.parse(startedAt));
     }
 
-    private OperationCheckpoint copy(Consumer<Builder> change) {
-        Builder builder = new Builder(this);
-        change.accept(builder);
-        return builder.build();
-    }
-
-    /** Holds the components that change during an operation. */
-    private static final class Builder {
-
-        private final OperationCheckpoint source;
-        private OperationState state;
-        private Phase phase;
-        private @Nullable String previousInvocationId;
-        private @Nullable ReplacementPlan replacement;
-        private @Nullable JoinPlan join;
-        private boolean oldDataRedundant;
-        private @Nullable OperationCheckpoint previous;
-        private @Nullable Baseline baseline;
-        private @Nullable String holdDownReason;
-        private @Nullable OperationOutcome outcome;
-
-        Builder(OperationCheckpoint source) {
-            this.source = source;
-            this.state = source.state;
-            this.phase = source.phase;
-            this.previousInvocationId = source.previousInvocationId;
-            this.replacement = source.replacement;
-            this.join = source.join;
-            this.oldDataRedundant = source.oldDataRedundant;
-            this.previous = source.previous;
-            this.baseline = source.baseline;
-            this.holdDownReason = source.holdDownReason;
-            this.outcome = source.outcome;
-        }
-
-        OperationCheckpoint build() {
-            return new OperationCheckpoint(
-                    source.operationId,
-                    source.kind,
-                    state,
-                    phase,
-                    source.clusterId,
-                    source.memberId,
-                    previousInvocationId,
-                    source.bootId,
-                    source.settleMillis,
-                    source.overrides,
-                    source.acceptLoss,
-                    source.hook,
-                    source.reason,
-                    source.requestedBy,
-                    source.startedAt,
-                    replacement,
-                    join,
-                    oldDataRedundant,
-                    previous,
-                    baseline,
-                    holdDownReason,
-                    outcome);
-        }
+    private OperationCheckpointBuilder toBuilder() {
+        return OperationCheckpointBuilder.builder(this);
     }
 }
