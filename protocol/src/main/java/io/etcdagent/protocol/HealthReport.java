@@ -209,13 +209,7 @@ public record HealthReport(
             @Nullable String invocationId,
             @Nullable String since,
             long mainPid,
-            String result) {
-
-        /** Returns whether the unit is not active. Returns false if its state is unknown. */
-        public boolean isDown() {
-            return !activeState.equals("active") && !activeState.equals("unknown");
-        }
-    }
+            String result) {}
 
     /**
      * The result of a detailed health check. Checks do not affect gates, but a critical check degrades the node.
