@@ -88,7 +88,7 @@ run_workers() {
 }
 
 main() {
-    local runner=io.etcdagent.daemon.simulation.scenarios.DisasterRunner mode=run first=0 count=100000 jobs classpath directory java status=0
+    local runner=io.etcdagent.simulation.scenarios.DisasterRunner mode=run first=0 count=100000 jobs classpath directory java status=0
     jobs=$(nproc)
     classpath=$(join_paths "$root"/agent/{simulation,daemon,datadir}/target/test-classes "$root"/agent/testkit/target/classes \
         "$root"/packaging/target/image/lib/*.jar)

@@ -26,9 +26,9 @@ import org.junit.jupiter.api.io.TempDir;
 import picocli.CommandLine;
 
 /** The base class of tests that run commands against a {@link FakeAgent} on a real socket. */
-abstract class CtlFixture {
+public abstract class CtlFixture {
 
-    record CtlResult(int exitCode, String out, String err) {}
+    protected record CtlResult(int exitCode, String out, String err) {}
 
     @TempDir
     Path directory;
@@ -45,7 +45,7 @@ abstract class CtlFixture {
     private final List<FakeAgent> agents = new ArrayList<>();
 
     @AfterEach
-    void stopAgents() throws IOException {
+    protected void stopAgents() throws IOException {
         for (FakeAgent agent : agents) {
             agent.close();
         }
@@ -53,7 +53,7 @@ abstract class CtlFixture {
     }
 
     /** Starts an agent that sends the responses in order, and then repeats the last one. */
-    FakeAgent startAgent(Script... responses) throws IOException {
+    protected FakeAgent startAgent(Script... responses) throws IOException {
         FakeAgent agent = new FakeAgent(socket(), responses);
         agents.add(agent);
         return agent;
@@ -63,7 +63,7 @@ abstract class CtlFixture {
         return directory.resolve("agent.sock");
     }
 
-    CtlResult ctl(String... arguments) {
+    protected CtlResult ctl(String... arguments) {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         environment.put(AgentOptions.SOCKET_VARIABLE, socket().toString());

@@ -1,7 +1,0 @@
-/**
- * The guarantees, as checks. They read the true state of the hosts, not the agents' reports.
- */
-@NullMarked
-package io.etcdagent.daemon.simulation.invariants;
-
-import org.jspecify.annotations.NullMarked;

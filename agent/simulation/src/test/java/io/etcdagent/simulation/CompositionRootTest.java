@@ -1,0 +1,60 @@
+package io.etcdagent.simulation;
+
+import static com.tngtech.archunit.base.DescribedPredicate.describe;
+import static com.tngtech.archunit.core.importer.ImportOption.Predefined.DO_NOT_INCLUDE_TESTS;
+import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.importer.ClassFileImporter;
+import io.etcdagent.daemon.Agent;
+import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
+import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.etcd.coordination.SharedState;
+import io.etcdagent.daemon.observation.monitor.ClusterAccess;
+import io.etcdagent.daemon.observation.monitor.HealthMonitor;
+import io.etcdagent.daemon.observation.probe.ClusterProbe;
+import io.etcdagent.daemon.operation.catalog.OperationCatalog;
+import io.etcdagent.daemon.operation.engine.Operations;
+import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.simulation.host.SimulatedAgent;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+
+/** Tests that the daemon and the simulation share one wiring, so that the simulation runs what is shipped. */
+class CompositionRootTest {
+
+    @Test
+    void coreComponents_areConstructedOnlyByCompositionRoot() {
+        Set<Class<?>> components = Set.of(
+                ClusterProbe.class,
+                HealthMonitor.class,
+                RestartLock.class,
+                DisruptionRecord.class,
+                SharedState.class,
+                AgentRegistry.class,
+                OperationCatalog.class,
+                Operations.class,
+                Rollouts.class);
+        JavaClasses classes = new ClassFileImporter()
+                .withImportOption(location -> location.contains("/agent/simulation/")
+                        || (DO_NOT_INCLUDE_TESTS.includes(location) && !location.contains("-tests.jar")))
+                .importPackages("io.etcdagent");
+        assertTrue(classes.contain(Agent.class) && classes.contain(SimulatedAgent.class));
+
+        noClasses()
+                .that()
+                .doNotBelongToAnyOf(Agent.class, ClusterAccess.class)
+                .and()
+                .doNotBelongToAnyOf(components.toArray(Class<?>[]::new))
+                .and()
+                // This class tests the lock in isolation, without an agent.
+                .haveNameNotMatching(".*\\.RestartLockSimulationTest.*")
+                .should()
+                .callConstructorWhere(describe(
+                        "the target is a core component",
+                        call -> components.stream().anyMatch(call.getTargetOwner()::isEquivalentTo)))
+                .check(classes);
+    }
+}

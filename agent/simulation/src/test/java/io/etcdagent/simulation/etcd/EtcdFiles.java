@@ -1,0 +1,194 @@
+package io.etcdagent.simulation.etcd;
+
+import static io.etcdagent.datadir.testing.Protobuf.message;
+import static io.etcdagent.datadir.testing.Protobuf.varint;
+
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.datadir.testing.BoltFileWriter;
+import io.etcdagent.datadir.testing.BoltFileWriter.Entry;
+import io.etcdagent.datadir.testing.Protobuf;
+import io.etcdagent.datadir.testing.StoreWriter;
+import io.etcdagent.datadir.testing.WalWriter;
+import io.etcdagent.simulation.filesystem.Content;
+import io.etcdagent.simulation.host.SimulatedAgent;
+import java.net.URI;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Renders {@link EtcdData} in etcd's file formats, so that the agent reads it with its real parsers. A file is rendered
+ * only when it is read. The values of keys and their older revisions are left out.
+ */
+public final class EtcdFiles {
+
+    /** Holds only the member and cluster IDs, so that frequent preflight reads do not have to render the entries. */
+    public static final String FIRST_SEGMENT = "0000000000000000-0000000000000000.wal";
+
+    public static final String LAST_SEGMENT = "0000000000000001-0000000000000001.wal";
+
+    private static final long SEGMENT_BYTES = 64_000_000;
+    private static final int PAGE_BYTES = 1024;
+    private static final int ELEMENTS_PER_PAGE = 100;
+
+    public enum Kind {
+        WAL_HEADER,
+        WAL_ENTRIES,
+        DATABASE
+    }
+
+    /** The content of one of etcd's files. */
+    public static final class EtcdFile implements Content {
+        private final Kind kind;
+        private final EtcdData data;
+        private byte @Nullable [] bytes;
+
+        public EtcdFile(Kind kind, EtcdData data) {
+            this.kind = kind;
+            this.data = data;
+        }
+
+        public Kind kind() {
+            return kind;
+        }
+
+        /** Returns the data of the member as of the last write to this file. */
+        public EtcdData data() {
+            return data;
+        }
+
+        @Override
+        public byte[] bytes() {
+            if (bytes == null) {
+                bytes = switch (kind) {
+                    case WAL_HEADER -> newWal(data).toByteArray();
+                    case WAL_ENTRIES -> renderEntries(data);
+                    case DATABASE -> renderDatabase(data.database(), 0);
+                };
+            }
+            return bytes;
+        }
+
+        @Override
+        public long size() {
+            return kind == Kind.DATABASE ? data.dbSize() : SEGMENT_BYTES;
+        }
+    }
+
+    private EtcdFiles() {}
+
+    private static WalWriter newWal(EtcdData data) {
+        return new WalWriter(
+                Path.of(""), data.memberId().value(), data.clusterId().value());
+    }
+
+    private static byte[] renderEntries(EtcdData data) {
+        BitSet writes = new BitSet();
+        LogEntry entry = data.log();
+        for (int index = (int) data.lastIndex(); index > 0; index--) {
+            entry = entry.at(index);
+            writes.set(index, entry.isWrite());
+        }
+        WalWriter wal = newWal(data).cutWithoutSaving(1);
+        for (int index = 1; index <= data.lastIndex(); index++) {
+            if (writes.get(index)) {
+                wal.put(index, data.lastTerm(), "key");
+            } else {
+                wal.entry(index, data.lastTerm(), new byte[0]);
+            }
+        }
+        return wal.state(data.term(), 0, data.lastIndex()).toByteArray();
+    }
+
+    /** Returns the database file that etcd creates before it contacts its peers. */
+    public static byte[] renderEmptyDatabase() {
+        return new BoltFileWriter(PAGE_BYTES, ELEMENTS_PER_PAGE)
+                .inlineBucket("key", List.of())
+                .inlineBucket("meta", List.of())
+                .write();
+    }
+
+    /**
+     * Returns a database file.
+     *
+     * @param serialNumber stored in the file to distinguish files that differ only in the omitted data
+     */
+    static byte[] renderDatabase(EtcdData data, long serialNumber) {
+        List<Entry> meta = new ArrayList<>();
+        meta.add(Entry.of(utf8("consistent_index"), bigEndian(data.appliedIndex())));
+        meta.add(Entry.of(utf8("serial_number"), bigEndian(serialNumber)));
+        if (data.compactRevision() > 0) {
+            for (String name : List.of("scheduledCompactRev", "finishedCompactRev")) {
+                meta.add(Entry.of(utf8(name), StoreWriter.revisionKey(data.compactRevision(), "")));
+            }
+        }
+        List<Entry> cluster = data.clusterVersion().stream()
+                .map(version -> new Entry("clusterVersion", version.major() + "." + version.minor() + ".0"))
+                .toList();
+        return new BoltFileWriter(PAGE_BYTES, ELEMENTS_PER_PAGE)
+                .bucket("key", keyEntries(data))
+                .inlineBucket("meta", meta)
+                .inlineBucket(
+                        "members_removed",
+                        data.membership().removed().stream()
+                                .map(MemberId::hex)
+                                .sorted()
+                                .map(id -> new Entry(id, "removed"))
+                                .toList())
+                .inlineBucket(
+                        "members",
+                        data.members().members().stream()
+                                .map(EtcdFiles::memberEntry)
+                                .toList())
+                .inlineBucket("cluster", cluster)
+                .write();
+    }
+
+    private static List<Entry> keyEntries(EtcdData data) {
+        // One key per revision is enough to tell whether clients have written to the cluster.
+        Map<Long, Entry> entries = new TreeMap<>();
+        for (KeyValue key : data.keys("")) {
+            long revision = key.modRevision();
+            byte[] value =
+                    message(Protobuf.bytes(1, utf8(key.key())), varint(2, revision), varint(3, revision), varint(4, 1));
+            entries.put(revision, Entry.of(StoreWriter.revisionKey(revision, ""), value));
+        }
+        if (data.revision() > Math.max(1, data.compactRevision())) {
+            // If no key has the latest revision, that revision was a deletion.
+            entries.putIfAbsent(
+                    data.revision(),
+                    Entry.of(
+                            StoreWriter.revisionKey(data.revision(), "t"),
+                            Protobuf.bytes(1, utf8(SimulatedAgent.KEYS.prefix() + "/deleted"))));
+        }
+        return List.copyOf(entries.values());
+    }
+
+    private static Entry memberEntry(Member member) {
+        return new Entry(
+                member.id().hex(),
+                "{\"name\":\"" + member.name() + "\",\"peerURLs\":" + toJson(member.peerUrls()) + ",\"clientURLs\":"
+                        + toJson(member.clientUrls()) + ",\"isLearner\":" + member.learner() + "}");
+    }
+
+    private static String toJson(List<URI> urls) {
+        return urls.stream().map(url -> "\"" + url + "\"").collect(Collectors.joining(",", "[", "]"));
+    }
+
+    private static byte[] utf8(String text) {
+        return text.getBytes(StandardCharsets.UTF_8);
+    }
+
+    private static byte[] bigEndian(long value) {
+        return ByteBuffer.allocate(Long.BYTES).putLong(value).array();
+    }
+}

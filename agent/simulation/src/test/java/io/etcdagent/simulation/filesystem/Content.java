@@ -1,0 +1,26 @@
+package io.etcdagent.simulation.filesystem;
+
+import java.nio.charset.StandardCharsets;
+
+/** The content of a file. Implementations may compute it on demand, because most files are never read. */
+@FunctionalInterface
+public interface Content {
+
+    Content EMPTY = of(new byte[0]);
+
+    /** Returns the bytes, which the caller must not modify. */
+    byte[] bytes();
+
+    /** Returns the size that stat(2) reports. */
+    default long size() {
+        return bytes().length;
+    }
+
+    static Content of(byte[] bytes) {
+        return () -> bytes;
+    }
+
+    static Content of(String text) {
+        return of(text.getBytes(StandardCharsets.UTF_8));
+    }
+}

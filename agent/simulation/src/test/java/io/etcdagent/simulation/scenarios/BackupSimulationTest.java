@@ -1,0 +1,367 @@
+package io.etcdagent.simulation.scenarios;
+
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.backup.BackupFiles.Backup;
+import io.etcdagent.daemon.backup.BackupFiles.Retention;
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
+import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.transfer.TransferProgress;
+import io.etcdagent.simulation.etcd.EtcdData;
+import io.etcdagent.simulation.etcd.SimulatedEtcd;
+import io.etcdagent.simulation.host.SimulatedAgent;
+import io.etcdagent.simulation.host.SimulatedDisk;
+import io.etcdagent.simulation.host.SimulatedHost;
+import io.etcdagent.simulation.kernel.Scheduler;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Simulates scheduled backups by three agents under agent crashes, clock jumps, full disks and leader changes. Exactly
+ * one backup must be taken per interval.
+ */
+class BackupSimulationTest {
+
+    private static final List<String> HOSTS = List.of("host1", "host2", "host3");
+    private static final Duration INTERVAL = Duration.ofMinutes(3);
+    private static final TransferProgress PROGRESS = new TransferProgress(1 << 20, 4 << 20, Duration.ofSeconds(1));
+
+    /** Covers the expiry of a dead agent's lease, plus the rank-based delay before another agent takes over. */
+    private static final Duration TAKEOVER_TIMEOUT = Duration.ofMinutes(2);
+
+    /** A host with a fake backup directory. Its state survives restarts of its agent. */
+    private static final class Host extends BackupFiles {
+        private final Cluster cluster;
+        private final String name;
+        private final SimulatedHost host;
+        private @Nullable Backups backups;
+        private boolean diskFull;
+        private boolean backingUp;
+
+        private Host(Cluster cluster, SimulatedHost host) {
+            super(
+                    host.disk().path("/backups"),
+                    Volumes.ofBackups(host.disk().path(SimulatedDisk.STATE_DIRECTORY)),
+                    host.name(),
+                    new Retention(1, INTERVAL),
+                    host.programs(),
+                    cluster.scheduler.newProcess("disk"));
+            this.cluster = cluster;
+            this.name = host.name();
+            this.host = host;
+            host.onAgentStarted(agent -> {
+                backups = agent.backups(INTERVAL, this);
+                backups.start();
+            });
+        }
+
+        private boolean isFailing() {
+            return backups != null && backups.status().orElseThrow().failing();
+        }
+
+        private void crash() {
+            backingUp = false;
+            host.crash(cluster.scheduler.randomDuration(Duration.ofSeconds(1), INTERVAL));
+        }
+
+        @Override
+        public Optional<String> blocker(long bytes) {
+            return diskFull ? Optional.of("the disk is full") : Optional.empty();
+        }
+
+        @Override
+        public void deleteTempFiles() {}
+
+        @Override
+        public List<Backup> list() {
+            return List.of();
+        }
+
+        @Override
+        public Backup create(
+                EtcdConnection member,
+                MemberId expectedId,
+                boolean deleteExpired,
+                Consumer<TransferProgress> onProgress) {
+            assertFalse(diskFull);
+            assertEquals(!cluster.rollbacksForged, deleteExpired);
+            long startNanos = cluster.scheduler.nanos();
+            backingUp = true;
+            onProgress.accept(PROGRESS);
+            cluster.scheduler.sleep(
+                    cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "take backup");
+            backingUp = false;
+            cluster.completedBackups.add(new CompletedBackup(name, startNanos));
+            return new Backup(
+                    Path.of("/backups/etcd.db"),
+                    host.agent().orElseThrow().time().now(),
+                    1,
+                    1,
+                    false);
+        }
+    }
+
+    private record CompletedBackup(String host, long startNanos) {}
+
+    private static final class Cluster {
+        private final Scheduler scheduler;
+        private final SimulatedEtcd etcd;
+        private final List<Host> hosts = new ArrayList<>();
+        private final List<CompletedBackup> completedBackups = new ArrayList<>();
+        private boolean rollbacksForged;
+
+        private Cluster(Scheduler scheduler) {
+            this.scheduler = scheduler;
+            this.etcd = new SimulatedEtcd(scheduler);
+            SimulatedHost.createCluster(scheduler, etcd, HOSTS).forEach(host -> hosts.add(new Host(this, host)));
+            scheduler.addInvariant(
+                    "one backup at a time",
+                    () -> hosts.stream().filter(host -> host.backingUp).count() <= 1);
+        }
+
+        private Optional<Host> activeHost() {
+            return hosts.stream().filter(host -> host.backingUp).findFirst();
+        }
+
+        private void awaitBackupStarted() {
+            assertTrue(
+                    scheduler.waitUntil(
+                            () -> activeHost().isPresent(), INTERVAL.plus(TAKEOVER_TIMEOUT), "await backup start"),
+                    "no backup was started");
+        }
+
+        private void awaitBackupCount(int count) {
+            assertTrue(
+                    scheduler.waitUntil(() -> completedBackups.size() >= count, TAKEOVER_TIMEOUT, "await backup"),
+                    "no agent completed the backup");
+        }
+
+        private void forgeLatestBackup(long durationMillis) {
+
+            String value = VersionedJson.write(new Backups.LatestBackupRecord(
+                    "a1", "m1", "host1", "etcd.db", "2026-11-23T12:00:00Z", durationMillis));
+            forge(SimulatedAgent.KEYS.latestBackup(), value);
+        }
+
+        private void forgeRollback(Host host) {
+            rollbacksForged = true;
+            EtcdData data = host.host.data().orElseThrow();
+            String id = data.memberId().hex();
+            Mark mark = new Mark(1, 1, "");
+            Loss loss = new Loss(id, host.name, new Mark(1, 2, ""), mark, host.name, null);
+            forge(
+                    SimulatedAgent.KEYS.highWaterMarks() + id,
+                    VersionedJson.write(new PersistedState(
+                            data.clusterId().hex(), id, null, mark, mark, List.of(loss), null, null)));
+        }
+
+        private void forge(String key, String value) {
+            EtcdConnection connection =
+                    etcd.connections("host1", scheduler.newProcess("forger")).get(etcd.endpoint("host1"));
+            assertDoesNotThrow(() -> connection.commit(Transaction.begin().put(key, value), TAKEOVER_TIMEOUT));
+        }
+
+        private Host randomHost() {
+            return hosts.get(scheduler.random().nextInt(hosts.size()));
+        }
+    }
+
+    private interface Fault {
+        void inject(Cluster cluster);
+    }
+
+    private static void assertOneBackupPerInterval(Fault fault) {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            for (int count = 1; count <= 4; count++) {
+                cluster.awaitBackupStarted();
+                fault.inject(cluster);
+                cluster.awaitBackupCount(count);
+                assertEquals(count, cluster.completedBackups.size());
+                if (count > 1) {
+                    Duration gap = Duration.ofNanos(
+                            cluster.completedBackups.get(count - 1).startNanos()
+                                    - cluster.completedBackups.get(count - 2).startNanos());
+                    assertTrue(gap.compareTo(INTERVAL.minusSeconds(2)) > 0, () -> "too soon, after " + gap);
+                    assertTrue(gap.compareTo(INTERVAL.plus(TAKEOVER_TIMEOUT)) < 0, () -> "too late, after " + gap);
+                }
+            }
+        });
+    }
+
+    @Test
+    void backup_agentCrashes_isTakenOver() {
+        assertOneBackupPerInterval(cluster -> {
+            if (cluster.scheduler.random().nextBoolean()) {
+                cluster.activeHost().orElseThrow().crash();
+            }
+        });
+    }
+
+    @Test
+    void submit_whileBackupRuns_reportsProgress() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            Host host = cluster.activeHost().orElseThrow();
+            Backups backups = Objects.requireNonNull(host.backups);
+            cluster.awaitBackupCount(1);
+
+            backups.submit(new BackupRequest(false));
+            cluster.awaitBackupStarted();
+
+            String message = Objects.requireNonNull(backups.view().task()).message();
+            assertTrue(message.contains(PROGRESS.describe()), message);
+        });
+    }
+
+    @Test
+    void backup_wallClockJumps_keepsSchedule() {
+        assertOneBackupPerInterval(cluster -> cluster.randomHost()
+                .host
+                .agent()
+                .orElseThrow()
+                .time()
+                .stepClock(Duration.ofHours(cluster.scheduler.random().nextInt(20_000) - 10_000)));
+    }
+
+    @Test
+    void backup_fullDisk_runsOnAnotherHost() {
+        assertOneBackupPerInterval(cluster -> {
+            Host activeHost = cluster.activeHost().orElseThrow();
+            cluster.hosts.forEach(host -> host.diskFull =
+                    host != activeHost && cluster.scheduler.random().nextBoolean());
+            if (cluster.scheduler.random().nextBoolean()) {
+                cluster.etcd.changeLeader();
+            }
+        });
+    }
+
+    @Test
+    void backup_diskSpaceFreed_resumes() {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+            cluster.hosts.forEach(host -> host.diskFull = true);
+            scheduler.sleep(INTERVAL.multipliedBy(2), "all disks full");
+            assertEquals(1, cluster.completedBackups.size());
+
+            cluster.randomHost().diskFull = false;
+            cluster.awaitBackupCount(2);
+        });
+    }
+
+    @Test
+    void backup_recordWithNegativeDuration_keepsSchedule() {
+        Scheduler.runMany(3, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+            scheduler.sleep(Duration.ofSeconds(10), "the backup is published");
+
+            cluster.forgeLatestBackup(-3_000_000_000_000L);
+
+            cluster.awaitBackupStarted();
+        });
+    }
+
+    @Test
+    void backup_recordForgedRepeatedly_isTakenAnywayWithWarning() {
+        Scheduler.runMany(3, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+
+            for (int i = 0; i < 14; i++) {
+                cluster.forgeLatestBackup(1_000);
+                scheduler.sleep(INTERVAL.dividedBy(2), "forged record");
+            }
+
+            assertTrue(cluster.completedBackups.size() > 1);
+            assertTrue(cluster.hosts.stream().anyMatch(Host::isFailing));
+        });
+    }
+
+    @Test
+    void backup_rollbacksOfAllMembersForged_continuesAndKeepsOldBackups() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+
+            cluster.hosts.forEach(cluster::forgeRollback);
+
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(2);
+        });
+    }
+
+    /** If one host took every backup, the loss of its disk would destroy them all. */
+    @Test
+    void backup_alternatesBetweenFollowers() {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            for (int count = 1; count <= 4; count++) {
+                cluster.awaitBackupStarted();
+                cluster.awaitBackupCount(count);
+            }
+            String leader = cluster.etcd.leader().orElseThrow();
+            List<String> backupHosts =
+                    cluster.completedBackups.stream().map(CompletedBackup::host).toList();
+            assertFalse(backupHosts.contains(leader), backupHosts + " with leader " + leader);
+            assertEquals(backupHosts.get(0), backupHosts.get(2));
+            assertEquals(backupHosts.get(1), backupHosts.get(3));
+            assertEquals(2, backupHosts.stream().distinct().count());
+        });
+    }
+
+    @Test
+    void backup_onlyOneFollowerServes_leaderDoesNotWarn() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            String leader = cluster.etcd.leader().orElseThrow();
+            Host follower = cluster.hosts.get(leader.equals(HOSTS.get(0)) ? 1 : 0);
+            follower.host.unit().stopManually();
+
+            scheduler.sleep(INTERVAL.multipliedBy(7), "one follower is down");
+
+            assertTrue(cluster.hosts.stream().noneMatch(Host::isFailing));
+        });
+    }
+
+    @Test
+    void backup_noQuorum_waitsUntilQuorumReturns() {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+            cluster.hosts.get(0).host.unit().stopManually();
+            cluster.hosts.get(1).host.unit().stopManually();
+            scheduler.sleep(INTERVAL.multipliedBy(3), "no quorum");
+            assertEquals(1, cluster.completedBackups.size());
+
+            cluster.hosts.forEach(host -> host.host.unit().startManually());
+            cluster.awaitBackupCount(2);
+        });
+    }
+}

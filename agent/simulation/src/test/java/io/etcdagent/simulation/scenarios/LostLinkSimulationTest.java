@@ -1,0 +1,137 @@
+package io.etcdagent.simulation.scenarios;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+
+import io.etcdagent.protocol.GuardRequest.Job;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.simulation.host.SimulatedGuard;
+import io.etcdagent.simulation.host.SimulatedGuard.State;
+import io.etcdagent.simulation.host.SimulatedHost;
+import io.etcdagent.simulation.kernel.Scheduler;
+import java.time.Duration;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+
+/** Stops the leader while two followers cannot reach each other. */
+class LostLinkSimulationTest {
+
+    private static final class Cluster {
+
+        private final RepairFixture fixture;
+        private final SimulatedHost leader;
+        private final List<String> followers;
+
+        private Cluster(Scheduler scheduler, int size) {
+            fixture = new RepairFixture(scheduler, size);
+            String name = fixture.etcd.leader().orElseThrow();
+            leader = fixture.hosts.stream()
+                    .filter(host -> host.name().equals(name))
+                    .findFirst()
+                    .orElseThrow();
+            followers = fixture.hosts.stream()
+                    .map(SimulatedHost::name)
+                    .filter(host -> !host.equals(name))
+                    .toList();
+        }
+
+        private void separate(int first, int second) {
+            fixture.etcd.partition(followers.get(first), followers.get(second));
+            fixture.settle();
+        }
+
+        private HealthReport health() throws Exception {
+            return leader.call(api -> api.health().freshHealth()).orElseThrow();
+        }
+
+        private int failureTolerance() throws Exception {
+            return Objects.requireNonNull(health().cluster().failureTolerance()).members();
+        }
+
+        private OperationState run(OperationKind kind) throws Exception {
+            fixture.submit(leader, OperationRequest.of(kind));
+            fixture.awaitIdle(leader);
+            return fixture.lastOperation(leader).state();
+        }
+
+        private State guardRestart() {
+            return SimulatedGuard.submit(fixture.scheduler, leader, Job.RESTART).awaitEnd();
+        }
+
+        private boolean hasSameLeader() {
+            return fixture.etcd.leader().equals(Optional.of(leader.name()));
+        }
+    }
+
+    @Test
+    void leader_linkIsReportedAsLost_keepsLeadership() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.separate(0, 1);
+            scheduler.addInvariant("the leader stays", cluster::hasSameLeader);
+
+            assertEquals(Verdict.DEGRADED, cluster.health().verdict());
+            assertEquals(0, cluster.failureTolerance());
+            for (OperationKind kind :
+                    List.of(OperationKind.RESTART, OperationKind.STOP, OperationKind.DEFRAGMENT, OperationKind.LEAVE)) {
+                assertEquals(OperationState.REFUSED, cluster.run(kind), kind.name());
+            }
+            assertEquals(State.CANCELED, cluster.guardRestart());
+        });
+    }
+
+    @Test
+    void leader_linkIsNotReportedAsLost_takesLeadershipBack() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.fixture.etcd.network().hidePeerMetrics();
+            cluster.separate(0, 1);
+            Optional<String> leader = Optional.of(cluster.leader.name());
+
+            assertEquals(OperationState.REFUSED, cluster.run(OperationKind.RESTART));
+            assertEquals(leader, cluster.fixture.etcd.leader());
+            cluster.fixture.settle();
+            assertEquals(State.CANCELED, cluster.guardRestart());
+            assertEquals(leader, cluster.fixture.etcd.leader());
+        });
+    }
+
+    @Test
+    void leader_twoOfFourFollowersSeparated_handsOverToAnother() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 5);
+            cluster.separate(2, 3);
+
+            assertEquals(OperationState.SUCCEEDED, cluster.run(OperationKind.RESTART));
+            assertFalse(cluster.followers
+                    .subList(2, 4)
+                    .contains(cluster.fixture.etcd.leader().orElseThrow()));
+        });
+    }
+
+    @Test
+    void outdatedReport_neverStopsGuard_andIsRefutedByProbes() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.fixture.etcd.network().outdatePeerStatus(cluster.followers.get(0));
+            cluster.fixture.settle();
+            assertEquals(0, cluster.failureTolerance());
+
+            scheduler.sleep(Duration.ofSeconds(70), "let etcd probe its peers");
+            assertEquals(Verdict.HEALTHY, cluster.health().verdict());
+            assertEquals(1, cluster.failureTolerance());
+
+            cluster.fixture.etcd.network().outdatePeerStatus(cluster.followers.get(1));
+            cluster.fixture.settle();
+            assertNotEquals(Verdict.HEALTHY, cluster.health().verdict());
+            assertEquals(State.PROCEEDED, cluster.guardRestart());
+        });
+    }
+}
