@@ -52,8 +52,8 @@
     <jazzer.version>0.30.0</jazzer.version>
     <snakeyaml-engine.version>3.2</snakeyaml-engine.version>
 
-    <!-- Tests tagged "long" run only with -DexcludedGroups=none. -->
-    <excludedGroups>long</excludedGroups>
+    <!-- Leaves the first tier of the tests; CONTRIBUTING.md explains the tags. -DexcludedGroups=none runs all tiers. -->
+    <excludedGroups>(ci | extra | long) &amp; !sample</excludedGroups>
     <!-- Applies to every test and lifecycle method without a @Timeout of its own. -->
     <test.timeout>5m</test.timeout>
     <!-- Additional JVM options for the tests of one module. -->
@@ -305,7 +305,7 @@
           </configuration>
         </plugin>
         <plugin>
-          <!-- Integration tests (*IT) run with "mvn verify" and need etcd (in /usr/bin or ETCD_AGENT_TEST_ETCD_BIN) or promtool. -->
+          <!-- Integration tests (*IT) run with "mvn verify" and need etcd, which EtcdBinaries locates. -->
           <artifactId>maven-failsafe-plugin</artifactId>
           <version>${surefire.version}</version>
           <configuration>

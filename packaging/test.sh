@@ -10,11 +10,12 @@ usage: bash packaging/test.sh [--ci | --all]
        bash packaging/test.sh --job NAME [ARGUMENT…]
        bash packaging/test.sh --list
 
-Installs missing tools, builds everything, and runs the unit tests, the simulation, and the tests with a real etcd 3.5.
-Only the installation needs privileges. The first run takes 15 to 20 minutes on two CPUs.
+Installs missing tools, builds everything, and runs the same tests as "mvn verify": the unit tests, a sample of every
+simulation, and the main tasks with a real etcd 3.5. Only the installation needs privileges. It takes about 5 minutes
+on two CPUs.
 
-  --ci         then run the static checks, and the JVM package on test hosts with a real systemd. That takes about as
-               long again.
+  --ci         then run the slower Java tests and further seeds, the static checks, the quickstart, and the JVM package
+               on test hosts with a real systemd. That takes about 25 minutes more.
   --all        after --ci, compile the native binary, and run the long tests: the remaining Java tests, the safety
                mutations, the fault matrix, all host scenarios, and etcd 3.3 to 3.7. Requires x86-64, a JDK 25, Go and
                micromamba, and takes several hours.
@@ -28,8 +29,8 @@ A job that has passed does not run again until one of its inputs changes. To res
 repeat the command. To start over, delete target/test. The tests run on a copy of the source, so the working tree may be
 edited during a run. One job runs per CPU; the variables CPU_JOBS and CLUSTER_JOBS change that.
 
-The output ends with a table of jobs, earlier failed attempts, details of failures, the line "N passed, N failed", and
-what was left out. Exits with 0 if no job failed. Test hosts require root on Debian, with the privileges to mount and to
+The output ends with a table of jobs, earlier failed attempts, details of failures, what was left out, and the numbers
+of tests and jobs. Exits with 0 if no job failed. Test hosts require root on Debian, with the privileges to mount and to
 create networks. Without those their jobs are skipped, which is treated as a failure if CI=true.
 END
 }
@@ -97,13 +98,14 @@ run_make() {
 
 # --- Report ----------------------------------------------------------------------------------------
 
-# print_report JOB…: fails unless every job has passed or was allowed to be skipped.
+# print_report OMISSIONS JOB…: fails unless every job has passed or was allowed to be skipped.
 print_report() {
-    local name result seconds attempt passed=0 skipped='' failed=()
-    printf '\n%-18s %-28s %6s  %s\n' job result min:s details
+    local omissions=$1 name result seconds attempt passed=0 skipped='' failed=()
+    shift
+    printf '\n%-21s %-28s %6s  %s\n' job result min:s details
     for name; do
         read_result "$out/run/$name"
-        printf '%-18s %-28s %3d:%02d  %s\n' "$name" "$result" $((seconds / 60)) $((seconds % 60)) "${attempt:+$(last_line "$attempt/log")}"
+        printf '%-21s %-28s %3d:%02d  %s\n' "$name" "$result" $((seconds / 60)) $((seconds % 60)) "${attempt:+$(last_line "$attempt/log")}"
         case $result in
             passed*) passed=$((passed + 1)) ;;
             skipped*) if [ "${CI:-}" = true ]; then failed+=("$name"); else skipped=$((skipped + 1)); fi ;;
@@ -112,8 +114,20 @@ print_report() {
     done
     for name; do print_earlier_failures "$name"; done | sed '1i\\nEarlier attempts that did not pass:'
     for name in "${failed[@]}"; do print_failure "$name"; done
-    printf '\n%s passed, %s failed%s\n' "$passed" "${#failed[@]}" "${skipped:+, $skipped skipped}"
+    printf '\n%s' "${omissions:+$omissions$'\n\n'}"
+    print_test_counts "$@"
+    printf 'Jobs: %s passed, %s failed%s\n' "$passed" "${#failed[@]}" "${skipped:+, $skipped skipped}"
     [ "${#failed[@]}" = 0 ]
+}
+
+# print_test_counts JOB…: adds up the last lines of the jobs that have run Java tests. Prints nothing if there are none.
+print_test_counts() {
+    local name result seconds attempt
+    for name; do
+        read_result "$out/run/$name"
+        [ -z "$attempt" ] || last_line "$attempt/log"
+    done | awk '/^Tests: / { jobs++; passed += $2; failed += $4; skipped += $6 }
+        END { if (jobs) print "Tests: " passed " passed, " failed " failed" (skipped ? ", " skipped " skipped" : "") }'
 }
 
 # read_result FILE: sets $result, $seconds and $attempt, which is empty for a job that did not start.
@@ -159,15 +173,15 @@ print_failure() {
 # print_omissions short|ci|all
 print_omissions() {
     [ "$1" != all ] || return 0
-    printf '\nLeft out (test hosts need root on Debian, and a container must be privileged):\n'
-    [ "$1" = ci ] || echo '  static checks, and test hosts with systemd:   bash packaging/test.sh --ci'
+    printf 'Left out (test hosts need root on Debian, and a container must be privileged):\n'
+    [ "$1" = ci ] || echo '  slower tests, static checks and test hosts:   bash packaging/test.sh --ci'
     echo '  the native binary, and hours of long tests:   bash packaging/test.sh --all'
 }
 
 # ---------------------------------------------------------------------------------------------------
 
 run_suite() {
-    local names status=0
+    local names
     install_tools "$1"
     [ "$1" != all ] || [ "$(package_runtime)" = native ] || die "--all tests the native binary, which requires x86-64 and a JDK 25"
     lock_machine
@@ -175,9 +189,7 @@ run_suite() {
     names=$(list_jobs "$1") || exit
     run_make "$1"
     # shellcheck disable=SC2086 # split into names
-    print_report $names || status=1
-    print_omissions "$1"
-    return "$status"
+    print_report "$(print_omissions "$1")" $names
 }
 
 # run_job NAME ARGUMENT…
@@ -190,7 +202,7 @@ run_job() {
     for argument in "${@:2}"; do printf '%s\0' "$argument"; done >"$out/arguments"
     TEST_SELECTED_JOB=$1 run_make "$1"
     # shellcheck disable=SC2046 # split into names
-    print_report $(find "$out/run" -type f ! -name "$1" -printf '%f\n' | sort) "$1"
+    print_report '' $(find "$out/run" -type f ! -name "$1" -printf '%f\n' | sort) "$1"
 }
 
 main() {

@@ -6,22 +6,23 @@ tests := $(dir $(lastword $(MAKEFILE_LIST)))
 # --- Stages ----------------------------------------------------------------------------------------
 # A stage starts when the previous one has ended. Jobs that keep a CPU busy never share a stage with real clusters,
 # because elections and the agent's deadlines do not stretch on a busy machine. Jobs start in the order listed: fixtures
-# first, then unit and golden tests, then the longest.
+# first, then the longest.
 #
-# Each suite includes the one before it: "short" needs no privileges, "ci" adds the static checks and test hosts, and
-# "all" adds the long stages.
+# Each suite includes the one before it: "short" needs no privileges, "ci" adds the slower Java tests, the static
+# checks and test hosts, and "all" adds the long stages.
 
 CPU_JOBS ?= $(shell nproc)
 CLUSTER_JOBS ?= $(CPU_JOBS)
 
 # make postpones a job whose prerequisite is still running, so the build needs a stage before the unit tests.
-short_build := build etcd-3.5 promtool
-short_cpu := unit simulation disasters
-short_clusters := golden integration quickstart
+short_build := build etcd-3.5
+short_cpu := unit-daemon unit simulation
+short_clusters := integration integration-daemon
 
-ci_cpu := shellcheck image-jvm lint image-tools style package-jvm
+ci_cpu := shellcheck promtool simulation-ci image-jvm lint image-tools style unit-ci package-jvm
+ci_clusters := integration-daemon-ci integration-ci quickstart
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
-ci_clusters := hosts-jvm remote-jvm
+ci_alone := hosts-jvm remote-jvm
 
 long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
@@ -41,7 +42,8 @@ short:
 
 ci: short
 	$(stage) -j $(CPU_JOBS) $(ci_cpu)
-	$(stage) $(ci_clusters)
+	$(stage) -j $(CLUSTER_JOBS) $(ci_clusters)
+	$(stage) $(ci_alone)
 
 all: ci
 	$(stage) -j $(CPU_JOBS) $(long_cpu)
@@ -52,7 +54,7 @@ list-short:
 	echo $(short_build) $(short_cpu) $(short_clusters)
 
 list-ci: list-short
-	echo $(ci_cpu) $(ci_clusters)
+	echo $(ci_cpu) $(ci_clusters) $(ci_alone)
 
 list-all: list-ci
 	echo $(long_cpu) $(long_clusters) $(long_alone)
@@ -89,50 +91,62 @@ package-lint: packages
 runner:
 	$(job) all 5 bash packaging/tests/runner-test.sh
 
-# Java tests without etcd
+# Java tests. Their tags decide the tier, and pom.xml selects the first. The patterns only spread a tier over the CPUs.
 
-simulation_tests := **/simulation/*/*Test
-unit_tests := *Test,!$(simulation_tests)
+up_to_ci := '-DexcludedGroups=extra | long'
+only_ci := $(up_to_ci) '-Dgroups=ci & !sample'
+with_extra := -DexcludedGroups=long
+only_extra := $(with_extra) -Dgroups=extra
 with_long := -DexcludedGroups=none
 only_long := $(with_long) -Dgroups=long
 
+daemon := io/etcdagent/daemon/**/*
+simulation_tests := io/etcdagent/simulation/**/*Test
+unit_tests := *Test,!$(simulation_tests)
+
+# Java tests without etcd
+
 unit: build
-	$(job) java 10 java_tests '$(unit_tests)'
+	$(job) java 10 java_tests '$(unit_tests),!$(daemon)'
+unit-daemon: build
+	$(job) java 10 java_tests '$(daemon)Test'
+unit-ci: build
+	$(job) java 10 java_tests '$(unit_tests)' $(only_ci)
 unit-long: build
 	$(job) java 15 java_tests '$(unit_tests)' $(only_long)
 unit-latest-jdk: build
-	$(job) java 10 on_latest_jdk java_tests '$(unit_tests)'
+	$(job) java 10 on_latest_jdk java_tests '$(unit_tests)' $(up_to_ci)
 simulation: build
-	$(job) java 15 simulation_tests '$(simulation_tests),!DisasterSimulationTest'
-disasters: build
-	$(job) java 10 simulation_tests DisasterSimulationTest -Dsimulation.runs=200
+	$(job) java 10 simulation_tests '$(simulation_tests)'
+simulation-ci: build
+	$(job) java 25 simulation_tests '$(simulation_tests)' $(only_ci)
 simulation-long: build
 	$(job) java 30 simulation_tests '$(simulation_tests)' $(with_long) -Dsimulation.long=true
 mutations: build
-	$(job) java 30 java_tests 'SafetyRulesTest#simulation*' -Dsimulation.rules=all
+	$(job) java 30 java_tests 'SafetyRulesTest#simulation*' $(with_long) -Dsimulation.rules=all
 
 # Java tests with a real etcd
 
-# The short run leaves these to the simulation, the golden tests and the test hosts, which run the same operations.
-extra_tests := AgentRestartIT ClearAlarmIT HealthReportingIT JoinIT RebuildIT RecoverIT RollbackDetectorIT \
-    RolloutControlIT RolloutExecutionIT
-
-golden: build etcd-3.5
-	$(job) java 10 with_etcd 3.5 java_tests '*GoldenIT'
+integration: build etcd-3.5
+	$(job) java 10 with_etcd 3.5 java_tests '*IT,!$(daemon)'
+integration-daemon: build etcd-3.5
+	$(job) java 10 with_etcd 3.5 java_tests '$(daemon)IT'
+integration-ci: build etcd-3.5 promtool
+	$(job) java 10 with_promtool with_etcd 3.5 java_tests '*IT,!$(daemon)' $(only_ci)
+integration-daemon-ci: build etcd-3.5 promtool
+	$(job) java 10 with_promtool with_etcd 3.5 java_tests '$(daemon)IT' $(only_ci)
 golden-long: build etcd-3.5
 	$(job) java 10 with_etcd 3.5 java_tests '*GoldenIT' $(only_long)
-integration: build etcd-3.5 promtool
-	$(job) java 15 with_etcd 3.5 java_tests '*IT,!*GoldenIT,!FaultMatrixIT $(extra_tests:%=,!%)'
-integration-extra: build etcd-3.5 promtool
-	$(job) java 20 with_etcd 3.5 java_tests '$(extra_tests:%=%,)'
+integration-extra: build etcd-3.5
+	$(job) java 20 with_etcd 3.5 java_tests '*IT,!FaultMatrixIT' $(only_extra)
 integration-long: build etcd-3.5 promtool generator
-	$(job) java 45 with_generator with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT' $(only_long)
+	$(job) java 45 with_generator with_promtool with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT' $(only_long)
 integration-3.4: build etcd-3.4 promtool
-	$(job) java 45 on_latest_jdk with_etcd 3.4 java_tests '*IT'
+	$(job) java 45 on_latest_jdk with_promtool with_etcd 3.4 java_tests '*IT' $(with_extra)
 readers-3.7: build etcd-3.7
 	$(job) java 8 with_etcd 3.7 java_tests MvccStoreIT,WalReaderIT,DataReaderIT $(with_long)
 faults: build etcd-3.5
-	$(job) java 40 with_etcd 3.5 java_tests FaultMatrixIT -Dfaults=all
+	$(job) java 40 with_etcd 3.5 java_tests FaultMatrixIT $(with_extra) -Dfaults=all
 double-failures: build etcd-3.5
 	$(job) java 15 with_etcd 3.5 java_tests RecoverMultipleFailuresIT $(with_long)
 

@@ -84,12 +84,13 @@ check_packages() {
 # java_tests PATTERN OPTION…: runs the matching unit or integration tests of all modules, in one JVM at a time. Only
 # --fail-never makes Maven test the modules that depend on a failed one. It then exits with 0, so its output decides.
 java_tests() {
-    local count skipped
+    local passed failed skipped
     maven -ntp test -Pprebuilt --fail-never -DforkCount=1 -Dsurefire.failIfNoSpecifiedTests=false -Dtest="$1" "${@:2}" | tee maven.log
-    read -r count skipped < <(awk '/^\[[A-Z]+\] Tests run: .* Skipped: [0-9]+$/ { count += $4 - $NF; skipped += $NF }
-        END { print count + 0, skipped ? skipped : "" }' maven.log)
-    log "$count tests${skipped:+, $skipped skipped}"
-    grep -qxF '[INFO] BUILD SUCCESS' maven.log && [ "$count" -gt 0 ]
+    read -r passed failed skipped < <(awk '/^\[[A-Z]+\] Tests run: .* Skipped: [0-9]+$/ { all += $4; failed += $6 + $8; skipped += $10 }
+        END { print all - failed - skipped, failed + 0, skipped + 0 }' maven.log)
+    # test.sh adds these lines up.
+    log "Tests: $passed passed, $failed failed, $skipped skipped"
+    grep -qxF '[INFO] BUILD SUCCESS' maven.log && [ "$passed" -gt 0 ]
 }
 
 simulation_tests() {
@@ -108,9 +109,10 @@ on_latest_jdk() {
 # with_etcd VERSION COMMAND…
 with_etcd() {
     local etcd
-    etcd=$(etcd_directory "$1") && PATH=$etcd:$PATH:$(promtool_directory) ETCD_AGENT_TEST_ETCD_BIN=$etcd "${@:2}"
+    etcd=$(etcd_directory "$1") && PATH=$etcd:$PATH ETCD_AGENT_TEST_ETCD_BIN=$etcd "${@:2}"
 }
 
+with_promtool() { PATH=$PATH:$(promtool_directory) "$@"; }
 with_generator() { PATH=$PATH:$(generator_directory) "$@"; }
 
 # --- Quickstart and hosts --------------------------------------------------------------------------

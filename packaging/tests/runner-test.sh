@@ -51,8 +51,17 @@ test_change_invalidates_only_dependent_jobs() {
 
 test_ci_adds_only_what_the_short_run_left_out() {
     echo 2 >module/src/main/A.java
-    run 0 && ran unit simulation integration && did_not_run lint style image-jvm hosts-jvm && printed 'test.sh --ci$'
-    run 0 --ci && ran lint style hosts-jvm remote-jvm && did_not_run build unit simulation integration
+    run 0 && ran unit simulation integration && did_not_run simulation-ci lint style image-jvm hosts-jvm && printed 'test.sh --ci$'
+    run 0 --ci && ran simulation-ci lint style hosts-jvm remote-jvm && did_not_run build unit simulation integration
+}
+
+test_report_adds_up_the_tests_of_all_jobs() {
+    echo 3 >module/src/main/A.java
+    echo 'echo "Tests: 30 passed, 0 failed, 1 skipped"' >"$CONTROL/unit"
+    echo 'echo "Tests: 4 passed, 2 failed, 0 skipped" && exit 1' >"$CONTROL/simulation"
+    run 1
+    printed '^Tests: 34 passed, 2 failed, 1 skipped$'
+    rm "$CONTROL"/{unit,simulation}
 }
 
 # test_missing_privilege_is_named CAPABILITY
@@ -80,21 +89,22 @@ test_interrupted_run_stops_its_jobs_and_resumes() {
     echo "$1" >module/src/main/A.java
     rm -f "$CONTROL/pid"
     # shellcheck disable=SC2016 # expanded by the job
-    echo 'echo $$ >"$CONTROL/pid" && exec sleep infinity' >"$CONTROL/golden"
+    echo 'echo $$ >"$CONTROL/pid" && exec sleep infinity' >"$CONTROL/integration"
     bash packaging/test.sh >"$CONTROL/output" 2>&1 &
     pid=$!
     await 120 test -s "$CONTROL/pid"
     kill -s "$1" "$pid"
     ! wait "$pid" 2>/dev/null || fail "the interrupted run succeeded"
     await 60 test ! -e "/proc/$(cat "$CONTROL/pid")" || fail "the job is still running"
-    rm "$CONTROL/golden"
-    run 0 --ci && ran golden && did_not_run unit && printed 'golden: interrupted, with the same inputs'
+    rm "$CONTROL/integration"
+    run 0 --ci && ran integration && did_not_run unit && printed 'integration: interrupted, with the same inputs'
 }
 
 create_tree
 test_failure_stops_only_dependent_jobs_and_is_remembered
 test_change_invalidates_only_dependent_jobs
 test_ci_adds_only_what_the_short_run_left_out
+test_report_adds_up_the_tests_of_all_jobs
 if can_create_hosts; then
     for capability in sys_admin net_admin mknod; do test_missing_privilege_is_named "$capability"; done
 fi

@@ -17,6 +17,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Transcripts of outages and recovery. Each test has its own three-member cluster. */
+@Tag("ci")
 final class FailureGoldenIT {
 
     @Test

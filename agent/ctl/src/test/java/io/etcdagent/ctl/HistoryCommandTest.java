@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Test;
 final class HistoryCommandTest extends CtlFixture {
 
     @Test
-    void history_underEitherName_fitsTheScreen() throws IOException {
+    void history_fitsTheScreen() throws IOException {
         Incident incident = new Incident(
                 IncidentKind.NO_QUORUM,
                 List.of("e2", "e3"),

@@ -12,11 +12,13 @@ import java.util.List;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Tests the procedures of the client with real agents and etcd, over TLS. The host suites cover SSH. */
 @Timeout(value = 5, unit = TimeUnit.MINUTES)
+@Tag("ci")
 final class SeveralHostsIT extends CtlFixture {
 
     private String hosts = "";

@@ -27,9 +27,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Transcripts that need a fresh cluster or special settings. Each test uses a single member, which starts quickly. */
+@Tag("ci")
 final class SingleMemberGoldenIT {
 
     @Test
+    @Tag("sample")
     void dataCommands_matchGoldenFile() throws Exception {
         try (GoldenCluster cluster = new GoldenCluster(1)) {
             Node node = cluster.node(1);

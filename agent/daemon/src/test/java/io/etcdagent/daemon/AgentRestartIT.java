@@ -23,11 +23,13 @@ import io.etcdagent.testkit.OutageObserver;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests restarts of a single member with real agents. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("extra")
 final class AgentRestartIT {
 
     @Test

@@ -21,10 +21,12 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests the systemd watchdog of a complete agent, using a real notify socket. */
+@Tag("ci")
 class AgentWatchdogTest {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -18,11 +18,13 @@ import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests backups, backup hooks and backup verification with a real etcd. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 final class BackupIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

@@ -61,6 +61,7 @@ import org.junit.jupiter.api.extension.RegisterExtension;
 /** Tests clearing the NOSPACE alarm with three real agents. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
+@Tag("extra")
 final class ClearAlarmIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(90);

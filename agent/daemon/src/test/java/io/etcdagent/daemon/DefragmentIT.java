@@ -39,6 +39,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 /** Tests defragmentation with three real agents, including member failures. */
 @ExtendWith(SharedClusterExtension.class)
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
+@Tag("ci")
 final class DefragmentIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(90);

@@ -35,6 +35,7 @@ import java.util.Objects;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -42,6 +43,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 /** Tests the health reports, diagnoses and metrics of three real agents. */
 @ExtendWith(SharedClusterExtension.class)
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
+@Tag("extra")
 final class HealthReportingIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

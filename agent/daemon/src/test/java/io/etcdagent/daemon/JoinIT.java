@@ -50,6 +50,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests adding hosts to a cluster, with real agents. */
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
+@Tag("extra")
 final class JoinIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(90);

@@ -26,12 +26,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
 
 /** Tests maintenance stops and the reboot lock. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 final class MaintenanceStopIT {
 
     private final TestAgent agent;

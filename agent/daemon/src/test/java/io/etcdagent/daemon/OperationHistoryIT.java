@@ -31,11 +31,13 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests operation history and idempotency keys, including across agent restarts. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 final class OperationHistoryIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

@@ -45,6 +45,7 @@ import org.junit.jupiter.api.Timeout;
 
 /** Tests rebuilding a three-member cluster that has permanently lost its quorum. */
 @Timeout(value = 10, unit = TimeUnit.MINUTES)
+@Tag("extra")
 final class RebuildIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(90);

@@ -48,6 +48,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 /** Tests replacing a failed member of a three-member cluster, with real agents. */
 @ExtendWith(SharedClusterExtension.class)
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
+@Tag("extra")
 final class RecoverIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(90);
@@ -79,6 +80,7 @@ final class RecoverIT {
 
     /** Recovers a member that was stopped for maintenance, as for a planned disk replacement. */
     @Test
+    @Tag("sample")
     void recover_stoppedMemberUnderLoad_keepsOldData() throws Exception {
         String oldMemberId = memberId();
         target.runToSuccess(OperationKind.STOP);

@@ -23,12 +23,14 @@ import io.etcdagent.testkit.TestAgents;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests restart hooks with real scripts, agents and members. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 final class RestartHookIT {
 
     private final TestAgents agents;

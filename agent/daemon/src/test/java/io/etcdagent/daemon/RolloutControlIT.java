@@ -42,6 +42,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /** Tests pausing, resuming and aborting a rollout from any node. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("extra")
 final class RolloutControlIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

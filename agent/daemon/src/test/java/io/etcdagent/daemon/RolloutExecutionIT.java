@@ -25,11 +25,13 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests that the agents complete a rollout on their own while the cluster changes. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("extra")
 final class RolloutExecutionIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

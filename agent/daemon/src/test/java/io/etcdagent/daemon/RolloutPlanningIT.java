@@ -15,11 +15,13 @@ import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests dry runs of rollouts, and the conditions under which a rollout is refused. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 final class RolloutPlanningIT {
 
     private static final String ROLLOUTS_PREFIX = "/etcd-agent/rollouts/";

@@ -31,6 +31,7 @@ import java.util.Optional;
 import java.util.Set;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -38,6 +39,7 @@ import org.junit.jupiter.api.io.TempDir;
  * Tests that the agent discovers its TLS settings from etcd's configuration, using the file layout of a cluster
  * installed by Kubespray.
  */
+@Tag("ci")
 class TlsDiscoveryIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

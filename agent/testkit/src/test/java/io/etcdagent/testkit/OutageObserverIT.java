@@ -8,11 +8,13 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestInstance;
 
 /** Stops and kills real members. Any outage that the test does not declare must be attributed to an agent. */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@Tag("ci")
 final class OutageObserverIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

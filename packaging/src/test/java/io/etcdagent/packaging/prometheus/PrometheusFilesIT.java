@@ -27,12 +27,14 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.snakeyaml.engine.v2.api.Load;
 import org.snakeyaml.engine.v2.api.LoadSettings;
 
 /** Verifies that the Prometheus and Grafana files are valid and use only metrics that the agent exports. */
+@Tag("ci")
 class PrometheusFilesIT {
 
     private static final Path PACKAGE_DIRECTORY = Path.of("packages/prometheus");

@@ -7,11 +7,13 @@ import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Checks the responses of a real agent against the OpenAPI specification. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 final class OpenApiIT {
 
     /** This route is skipped because its response never ends. */

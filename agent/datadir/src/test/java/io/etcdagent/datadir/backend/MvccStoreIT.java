@@ -28,6 +28,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -304,6 +305,7 @@ class MvccStoreIT {
 
     /** 64 MiB is the heap size of etcd-agentctl. */
     @Test
+    @Tag("ci")
     void keys_hundredThousandKeys_fitIn64MibHeap() throws Exception {
         int count = 100_000;
         StoreWriter store = new StoreWriter();

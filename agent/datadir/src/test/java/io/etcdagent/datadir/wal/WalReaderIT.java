@@ -31,11 +31,13 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /** Compares the WAL of a real etcd with the status that etcd reports. */
 @Timeout(1200)
+@Tag("ci")
 final class WalReaderIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

@@ -223,11 +223,16 @@ public final class Scheduler {
      *     simulation.seed} is set, only that seed is run and its trace is printed
      */
     public static void runMany(int runs, Scenario scenario) {
+        runSample(Integer.getInteger("simulation.runs", runs), scenario);
+    }
+
+    /** Like {@link #runMany}, but ignores {@code simulation.runs}, because another test runs the further seeds. */
+    public static void runSample(int runs, Scenario scenario) {
         if (FIXED_SEED != null) {
             trace(FIXED_SEED, scenario).forEach(System.out::println);
             return;
         }
-        LongStream seeds = LongStream.range(0, Integer.getInteger("simulation.runs", runs));
+        LongStream seeds = LongStream.range(0, runs);
         try {
             runQuietly(() -> seeds.parallel().forEach(seed -> run(seed, scenario)));
         } catch (SimulationFailure e) {

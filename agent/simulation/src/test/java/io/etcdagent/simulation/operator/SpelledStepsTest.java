@@ -39,11 +39,13 @@ import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Follows the steps of every enumerated plan of m1 from their values to the lines that an operator would paste. */
+@Tag("ci")
 class SpelledStepsTest extends CtlFixture {
 
     private static final Map<Spelling, Set<List<Step>>> PLANS = RepairPlannerTest.enumeratePlans();

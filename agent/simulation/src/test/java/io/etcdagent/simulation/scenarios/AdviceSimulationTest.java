@@ -43,6 +43,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -53,6 +54,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  * Regression tests for situations in which a {@link DisasterSchedule} run found that the recovery advice did not repair
  * the cluster. They are scripted because the schedule that a seed produces changes with the code.
  */
+@Tag("ci")
 class AdviceSimulationTest {
 
     private static final String JOIN_OTHER_CLUSTER = "join http://host2:2379 --yes --accept-loss host1";
@@ -429,6 +431,7 @@ class AdviceSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void quorumIsLostDuringMaintenance() {
         assertRepaired(3, cluster -> {
             cluster.run(cluster.host1, "stop", Outcome.SUCCEEDED);
@@ -547,6 +550,7 @@ class AdviceSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void memberIsRolledBackDuringMaintenance() {
         assertRepaired(3, cluster -> {
             SimulatedHost.DiskImage image = cluster.host1.saveDiskImage();
@@ -652,6 +656,7 @@ class AdviceSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void rolledBackMemberWouldCompleteQuorum_isNotStarted() {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.rollBackDuringMaintenance();

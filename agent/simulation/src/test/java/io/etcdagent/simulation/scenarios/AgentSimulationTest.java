@@ -40,6 +40,7 @@ import org.junit.jupiter.api.Timeout;
  * Cluster}) are checked against the simulated units and members, not against what the agents report. Once the faults
  * stop, the cluster must converge to a healthy state.
  */
+@Tag("ci")
 class AgentSimulationTest {
 
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
@@ -391,6 +392,12 @@ class AgentSimulationTest {
     }
 
     @Test
+    @Tag("sample")
+    void firstSeeds_preserveInvariantsAndConverge() {
+        Scheduler.runSample(5, AgentSimulationTest::randomFaultsScenario);
+    }
+
+    @Test
     @Timeout(value = 20, unit = TimeUnit.MINUTES)
     void randomFaults_preserveInvariantsAndConverge() {
         Scheduler.runMany(Scheduler.longRuns(300), AgentSimulationTest::randomFaultsScenario);
@@ -439,6 +446,7 @@ class AgentSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void restart_agentFrozenBeforeStop_excludesOthers() {
         Scheduler.runMany(3, AgentSimulationTest::frozenAgentScenario);
     }
@@ -685,6 +693,7 @@ class AgentSimulationTest {
 
     /** Determinism is required to reproduce failures. Messages are not compared, because operation IDs are random. */
     @Test
+    @Tag("sample")
     void sameSeed_producesSameTrace() {
         assertEquals(traceWithoutMessages(1), traceWithoutMessages(1));
     }

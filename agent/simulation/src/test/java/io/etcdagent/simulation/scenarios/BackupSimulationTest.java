@@ -33,12 +33,14 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Simulates scheduled backups by three agents under agent crashes, clock jumps, full disks and leader changes. Exactly
  * one backup must be taken per interval.
  */
+@Tag("ci")
 class BackupSimulationTest {
 
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
@@ -318,6 +320,7 @@ class BackupSimulationTest {
 
     /** If one host took every backup, the loss of its disk would destroy them all. */
     @Test
+    @Tag("sample")
     void backup_alternatesBetweenFollowers() {
         Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
             Cluster cluster = new Cluster(scheduler);

@@ -26,9 +26,11 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.function.UnaryOperator;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests that a copy of a host leaves its original alone, and that the original is not taken for a copy. */
+@Tag("ci")
 class CloneSimulationTest {
 
     private static final OperationRequest LEAVE = OperationRequest.of(OperationKind.LEAVE);
@@ -127,6 +129,7 @@ class CloneSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void clone_ownNameAndAddress_joinsAsNewMember() {
         Scheduler.runMany(1, CloneSimulationTest::ownAddressScenario);
     }

@@ -37,6 +37,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Random;
 import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -399,7 +400,13 @@ class ClusterRebuildSimulationTest {
     }
 
     @Test
+    void firstSeeds_keepInvariants() {
+        Scheduler.runSample(3, scheduler -> new Schedule(scheduler).run());
+    }
+
+    @Test
     @Timeout(value = 60, unit = TimeUnit.MINUTES)
+    @Tag("ci")
     void randomSchedule_keepsInvariants() {
         Scheduler.runMany(Scheduler.longRuns(100), scheduler -> new Schedule(scheduler).run());
     }
@@ -439,6 +446,7 @@ class ClusterRebuildSimulationTest {
     }
 
     @Test
+    @Tag("ci")
     void withoutPreparation_knownObstacleStopsCluster() {
         AssertionError failure = assertThrows(
                 AssertionError.class,

@@ -105,6 +105,7 @@ class DefragmentWindowSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void window_closesDuringRollout_skipsRemainingMembers() {
         Scheduler.runMany(1, scheduler -> {
             RepairFixture fixture = cluster(scheduler, MIB, 300 * MIB);

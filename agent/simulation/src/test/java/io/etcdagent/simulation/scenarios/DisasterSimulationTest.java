@@ -17,10 +17,16 @@ class DisasterSimulationTest {
     private static final int MAX_ATTEMPTS = 30;
 
     @Test
+    void firstSeeds_preserveGuaranteesAndAreRepaired() {
+        Scheduler.runSample(10, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
+    }
+
+    @Test
+    @Tag("ci")
     void randomSchedule_preservesGuaranteesAndIsRepaired() {
         Statistics statistics = DisasterSchedule.newStatistics();
 
-        Scheduler.runMany(100, scheduler -> DisasterSchedule.run(scheduler, statistics));
+        Scheduler.runMany(200, scheduler -> DisasterSchedule.run(scheduler, statistics));
 
         System.out.println(statistics);
     }

@@ -28,11 +28,13 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests what {@code health} alone says during an incident: its causes without their consequences, and its steps. */
+@Tag("ci")
 class FirstScreenSimulationTest {
 
     private static final class Cluster {
@@ -127,6 +129,7 @@ class FirstScreenSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void twoHostsAreGone_namesThemAndOffersOnlyLaterADryRun() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler);

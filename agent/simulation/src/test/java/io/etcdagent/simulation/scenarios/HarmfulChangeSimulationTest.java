@@ -167,6 +167,7 @@ class HarmfulChangeSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void restart_wrongVersion_isRefused() {
         Scheduler.runMany(RUNS, HarmfulChangeSimulationTest::wrongVersionScenario);
     }

@@ -16,6 +16,7 @@ import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests what the agents of a whole cluster record as incidents. */
@@ -26,6 +27,7 @@ class IncidentSimulationTest {
     }
 
     @Test
+    @Tag("ci")
     void maintenance_recordsNothing() {
         Scheduler.runMany(4, scheduler -> {
             RepairFixture fixture = new RepairFixture(scheduler, 3, 5);

@@ -214,6 +214,7 @@ class MixedVersionsSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void gates_newerHighWaterRecord_failUntilAgentIsUpgraded() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);

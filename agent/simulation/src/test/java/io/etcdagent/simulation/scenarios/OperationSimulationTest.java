@@ -42,6 +42,7 @@ import java.util.Random;
 import java.util.Set;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -441,6 +442,7 @@ class OperationSimulationTest {
 
     @ParameterizedTest
     @EnumSource(names = {"RECOVER_ROLLED_BACK", "REBUILD_FROM_DISK"})
+    @Tag("ci")
     void operation_agentKilledInEveryPhase_isUndoneOrResumed(Case testCase) {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, Faults.EVERY_PHASE);

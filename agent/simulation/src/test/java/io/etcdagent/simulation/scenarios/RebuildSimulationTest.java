@@ -383,6 +383,7 @@ class RebuildSimulationTest {
     }
 
     @Test
+    @Tag("ci")
     void stopForRebuild_needsConsentAndBackupAndSurvivesCrash() {
         Scheduler.runMany(2, RebuildSimulationTest::stopsForRebuildScenario);
     }

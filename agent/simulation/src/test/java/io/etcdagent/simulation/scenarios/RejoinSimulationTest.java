@@ -137,6 +137,7 @@ class RejoinSimulationTest {
 
     /** A shorter log cannot be told from that of a cluster that has bootstrapped the same ID again. */
     @Test
+    @Tag("sample")
     void join_survivorBehindSource_needsConsent() {
         Scheduler.runMany(2, scheduler -> {
             Cluster cluster = new Cluster(scheduler);

@@ -21,6 +21,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Random;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
@@ -236,6 +237,12 @@ class RestartLockSimulationTest {
     }
 
     @Test
+    void firstSeeds_preserveMutualExclusionAndProgress() {
+        Scheduler.runSample(25, RestartLockSimulationTest::scenario);
+    }
+
+    @Test
+    @Tag("ci")
     void randomFaults_preserveMutualExclusionAndProgress() {
         Scheduler.runMany(500, RestartLockSimulationTest::scenario);
     }

@@ -18,11 +18,13 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Objects;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks that health, the metric, the preflight and the advice agree about a rolled-back member, which is host1. */
+@Tag("ci")
 class RollbackSimulationTest {
 
     private static final int MANY_WRITES = 200;
@@ -173,6 +175,7 @@ class RollbackSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void gauge_memberWasNotStartedSinceRestore_isSetUntilRecovery() {
         simulate(3, cluster -> {
             cluster.host1.restoreDataVolume(cluster.writeAndStop());

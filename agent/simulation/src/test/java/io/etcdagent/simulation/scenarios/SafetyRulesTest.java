@@ -25,6 +25,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import javax.tools.ToolProvider;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
@@ -40,6 +41,7 @@ import org.junit.jupiter.api.io.TempDir;
  * expression that matches part of a rule name. A removal counts as detected only if the failing schedule passes with the
  * unchanged code.
  */
+@Tag("ci")
 class SafetyRulesTest {
 
     /** Relative to the module directory, which is the working directory of the tests. */

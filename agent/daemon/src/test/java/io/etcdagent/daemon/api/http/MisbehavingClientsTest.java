@@ -25,6 +25,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.regex.Pattern;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests how the server handles malformed requests and slow or greedy clients. */
@@ -93,6 +94,7 @@ class MisbehavingClientsTest {
 
     /** Runs all clients concurrently, so that the test waits for the timeout only once. */
     @Test
+    @Tag("ci")
     void slowClients_areDisconnected() throws Exception {
         reopen(UnixListenerFixture.shortTimeouts());
         AtomicLong written = new AtomicLong();

@@ -29,6 +29,7 @@ import javax.net.ssl.SSLContext;
 import javax.net.ssl.SSLSocket;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -178,6 +179,7 @@ class TlsListenerLimitsTest {
     }
 
     @Test
+    @Tag("ci")
     void totalStreamLimit_leavesConnectionsForRequests() throws Exception {
         open(TlsListenerFixture.limits(HttpServer.Limits.remote(), LONG_TIMEOUT, 128, 128));
         SSLContext operator = client("operator");

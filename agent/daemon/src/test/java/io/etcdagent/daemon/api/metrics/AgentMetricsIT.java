@@ -39,8 +39,10 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("ci")
 class AgentMetricsIT {
 
     private static final String M1 = ClusterFixture.id(1).hex();

@@ -9,10 +9,12 @@ import io.etcdagent.daemon.testing.Promtool;
 import io.etcdagent.testkit.Exposition;
 import java.util.List;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
+@Tag("ci")
 class PrometheusTextIT {
 
     private static final String LEADER = "etcd_agent_member_is_leader";

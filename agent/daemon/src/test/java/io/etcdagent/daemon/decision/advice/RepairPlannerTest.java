@@ -337,6 +337,7 @@ public final class RepairPlannerTest {
     }
 
     @Test
+    @Tag("ci")
     void plan_threeMembersWithOneKindOfTrouble_selectsEveryRowAndIsNeverRefused() {
         enumerateSingleTroubles();
 

@@ -35,6 +35,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * etcd versions.
  */
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
+@Tag("ci")
 final class FailureMatcherIT {
 
     /** etcd waits 6 s for the other members before it reports the failure. */

@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -61,6 +62,7 @@ final class ForgedLogTest {
 
     @ParameterizedTest
     @MethodSource("quotingLines")
+    @Tag("ci")
     void diagnose_requestQuotesKnownError_isIgnored(String template) throws IOException {
         for (String sample : sampleLines()) {
             assertOnlyRealExit(template.formatted(escape(sample)));

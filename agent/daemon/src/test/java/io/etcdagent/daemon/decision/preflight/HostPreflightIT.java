@@ -75,6 +75,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Runs the preflight with a real etcd binary and a fake systemctl while a member is running. */
+@Tag("ci")
 final class HostPreflightIT {
 
     private static final String ETCD = EtcdBinaries.etcd().toString();

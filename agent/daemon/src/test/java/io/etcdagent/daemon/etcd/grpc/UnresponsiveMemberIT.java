@@ -30,11 +30,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 /** Tests against members that are frozen, are down, or have lost quorum. */
 @ExtendWith(DisruptibleClusterExtension.class)
+@Tag("ci")
 class UnresponsiveMemberIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

@@ -15,6 +15,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -87,6 +88,7 @@ class DetachedProcessesTest {
     }
 
     @Test
+    @Tag("ci")
     void terminate_sigtermIgnored_killsProcessAndChildren() throws Exception {
         ProcessRef process = start("trap '' TERM; sleep 600 & while :; do sleep 0.05; done");
         Await.until("the child starts", TIMEOUT, () -> processes.findRunning().size() > 1);

@@ -37,6 +37,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Makes a real member skip entries, as etcd 3.5.0 to 3.5.2 could after a crash (etcd-io/etcd#13766). */
+@Tag("ci")
 class DivergenceDetectorIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

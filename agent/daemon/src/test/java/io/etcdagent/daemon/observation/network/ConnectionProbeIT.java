@@ -36,10 +36,12 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Replaces the certificates of running members while their established connections keep working. */
+@Tag("ci")
 class ConnectionProbeIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -25,11 +25,13 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 @ExtendWith(DisruptibleClusterExtension.class)
+@Tag("ci")
 class ClusterProbeIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -32,6 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 @Timeout(value = 20, unit = TimeUnit.MINUTES)
 @ExtendWith(DisruptibleClusterExtension.class)
+@Tag("extra")
 class RollbackDetectorIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
