@@ -116,7 +116,7 @@ final class Timeline {
         return new Row(
                 start,
                 Durations.format(Duration.between(start, source.align(operation.endedAt()))
-                        .withNanos(0)),
+                        .truncatedTo(ChronoUnit.SECONDS)),
                 operation.kind().wireName() + " "
                         + OperationRunner.color(operation.state())
                                 .apply(

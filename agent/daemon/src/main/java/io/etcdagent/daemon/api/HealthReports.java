@@ -39,6 +39,7 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -271,7 +272,7 @@ public record HealthReports(
      */
     static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
         CachedDisruption.State state = cached.state();
-        String age = Durations.format(cached.age().withNanos(0));
+        String age = Durations.format(cached.age().truncatedTo(ChronoUnit.SECONDS));
         Notice notice;
         if (state instanceof CachedDisruption.State.Present present) {
             notice = describe(present.stored().disruption());

@@ -35,6 +35,7 @@ import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -190,7 +191,7 @@ public final class StopGates {
                             ? "The members disagree."
                             : cluster.quorum().describe())
                     + " The member list was last confirmed "
-                    + Durations.format(cluster.listAge().withNanos(0)) + " ago."));
+                    + Durations.format(cluster.listAge().truncatedTo(ChronoUnit.SECONDS)) + " ago."));
         }
         return cluster.dataLoss()
                 .describeUnsupportedKey()

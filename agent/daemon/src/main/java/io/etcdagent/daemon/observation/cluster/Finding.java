@@ -10,6 +10,7 @@ import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.RepairAction;
 import java.net.URI;
 import java.time.Duration;
+import java.time.temporal.ChronoUnit;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -317,8 +318,8 @@ public record Finding(
     public String describeWithSource(ClusterView view) {
         return describe(view)
                 + source.age()
-                        .map(age -> " (reported by " + name(member, view) + ", " + Durations.format(age.withNanos(0))
-                                + " ago)")
+                        .map(age -> " (reported by " + name(member, view) + ", "
+                                + Durations.format(age.truncatedTo(ChronoUnit.SECONDS)) + " ago)")
                         .orElse("")
                 + ".";
     }

@@ -31,6 +31,7 @@ import io.etcdagent.protocol.Verdict;
 import java.net.URI;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -119,7 +120,8 @@ public final class Verdicts {
         }
         Reason stale = Reason.problem(
                 ReasonKind.AGENT,
-                "This report is stale: the last health check was " + Durations.format(age.withNanos(0)) + " ago.");
+                "This report is stale: the last health check was "
+                        + Durations.format(age.truncatedTo(ChronoUnit.SECONDS)) + " ago.");
         return Stream.concat(Stream.of(stale), reasons.stream()).toList();
     }
 
@@ -293,7 +295,7 @@ public final class Verdicts {
                 ? Optional.of(Reason.problem(
                                 ReasonKind.MEMBER_LIST,
                                 "The member list is stale (cached "
-                                        + Durations.format(view.listAge().withNanos(0)) + " ago).")
+                                        + Durations.format(view.listAge().truncatedTo(ChronoUnit.SECONDS)) + " ago).")
                         .consequenceIf(view.quorum() != Quorum.SERVING))
                 : Optional.empty();
     }
