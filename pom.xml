@@ -56,8 +56,8 @@
     <excludedGroups>(ci | extra | long) &amp; !sample</excludedGroups>
     <!-- Applies to every test and lifecycle method without a @Timeout of its own. -->
     <test.timeout>5m</test.timeout>
-    <!-- Additional JVM options for the tests of one module. -->
-    <test.module.args/>
+    <!-- JVM options that a module can replace. Most tests finish before C2 compilation pays off. -->
+    <test.module.args>-XX:TieredStopAtLevel=1</test.module.args>
     <!-- Set by JaCoCo in the profile "coverage". -->
     <test.coverage.args/>
     <surefire.version>3.5.6</surefire.version>

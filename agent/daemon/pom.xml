@@ -137,8 +137,7 @@
     <faults.seed/>
     <!-- One JVM, and so at most one cluster, per core. -->
     <forkCount>1C</forkCount>
-    <!-- Most tests finish before C2 compilation pays off. The TLS property mirrors Main, and must be set before the
-         first test that uses TLS. -->
+    <!-- The TLS property mirrors Main, and must be set before the first test that uses TLS. -->
     <test.module.args>-XX:TieredStopAtLevel=1 -Djdk.tls.rejectClientInitiatedRenegotiation=true -Dfaults=${faults} -Dfaults.seed=${faults.seed}</test.module.args>
   </properties>
 

@@ -34,6 +34,11 @@
     </dependency>
   </dependencies>
 
+  <properties>
+    <!-- The long tests read thousands of damaged files, for which C2 compilation does pay off. -->
+    <test.module.args/>
+  </properties>
+
   <build>
     <plugins>
       <plugin>

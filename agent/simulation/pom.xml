@@ -38,8 +38,6 @@
   </dependencies>
 
   <properties>
-    <!-- Most tests finish before C2 compilation pays off. -->
-    <test.module.args>-XX:TieredStopAtLevel=1</test.module.args>
     <!-- This module has only tests, and so no jar. -->
     <maven.install.skip>true</maven.install.skip>
   </properties>

@@ -12,12 +12,14 @@ import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /**
  * Transcripts of commands that leave a three-member cluster healthy. The tests share one cluster and may run in any
  * order.
  */
+@Tag("ci")
 final class SharedClusterGoldenIT {
 
     private static GoldenCluster cluster;
@@ -39,6 +41,7 @@ final class SharedClusterGoldenIT {
     }
 
     @Test
+    @Tag("sample")
     void inspect_healthyCluster_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("healthy-cluster");
         cluster.run(follower, "health");
@@ -168,6 +171,7 @@ final class SharedClusterGoldenIT {
     }
 
     @Test
+    @Tag("sample")
     void rollout_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("rollout");
         cluster.run(follower, "rollout");

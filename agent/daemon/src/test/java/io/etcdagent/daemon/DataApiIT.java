@@ -25,12 +25,14 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.function.Executable;
 
 /** Tests the data API against a real cluster. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 final class DataApiIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);

@@ -20,9 +20,11 @@ import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.simulation.host.SimulatedAgent;
 import java.util.Set;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests that the daemon and the simulation share one wiring, so that the simulation runs what is shipped. */
+@Tag("ci")
 class CompositionRootTest {
 
     @Test

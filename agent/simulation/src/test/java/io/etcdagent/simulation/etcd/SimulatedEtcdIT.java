@@ -37,6 +37,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Runs the same calls against the simulated etcd and a real one, and compares the responses. */
+@Tag("ci")
 class SimulatedEtcdIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

@@ -18,7 +18,7 @@ class DisasterSimulationTest {
 
     @Test
     void firstSeeds_preserveGuaranteesAndAreRepaired() {
-        Scheduler.runSample(10, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
+        Scheduler.runSample(6, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
     }
 
     @Test

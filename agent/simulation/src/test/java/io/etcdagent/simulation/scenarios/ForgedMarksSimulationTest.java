@@ -27,11 +27,13 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
 /** Simulates an etcd client that forges high-water records and rollback acceptances. */
+@Tag("ci")
 class ForgedMarksSimulationTest {
 
     private static final Duration SETTLE_TIME = Duration.ofSeconds(30);
@@ -131,6 +133,7 @@ class ForgedMarksSimulationTest {
 
     @ParameterizedTest
     @CsvSource({"1, 9000000000, false", "1, 9000000000, true", "9000, 1, true", "1, -1, false"})
+    @Tag("sample")
     void diagnose_claimBeyondCluster_doesNotRecommendRecovery(long term, long index, boolean statesRollback) {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler);

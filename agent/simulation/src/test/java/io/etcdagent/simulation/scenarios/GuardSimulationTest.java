@@ -42,6 +42,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Simulates systemd jobs that restart and reboot the members through the guard. */
+@Tag("ci")
 class GuardSimulationTest {
 
     private static final Duration SETTLE_TIME = Duration.ofSeconds(20);
@@ -360,6 +361,7 @@ class GuardSimulationTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("sample")
     void restart_oneOfThreeIsDown_isCanceledPromptly(Outage outage) {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);

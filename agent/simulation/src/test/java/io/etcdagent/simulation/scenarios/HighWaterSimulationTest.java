@@ -16,9 +16,11 @@ import io.etcdagent.simulation.kernel.Scheduler;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Checks how soon the agents record the position that the cluster has reached. */
+@Tag("ci")
 class HighWaterSimulationTest {
 
     private static final Duration INTERVAL = SimulatedPlatform.HEALTH_INTERVAL;
@@ -45,6 +47,7 @@ class HighWaterSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void burstOnIdleCluster_isPublishedPromptly() {
         Scheduler.runMany(4, scheduler -> {
             RepairFixture fixture = newIdleCluster(scheduler);

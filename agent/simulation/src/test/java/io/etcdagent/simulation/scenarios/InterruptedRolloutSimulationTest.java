@@ -16,11 +16,13 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Kills the agent right after a checkpoint of its step in a rolling restart. */
+@Tag("ci")
 class InterruptedRolloutSimulationTest {
 
     @ParameterizedTest
@@ -30,6 +32,7 @@ class InterruptedRolloutSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void rollout_agentKilledBeforeItReportsSuccess_restartsMemberOnce() {
         assertRestartedOnce(checkpoint -> checkpoint.state() == OperationState.SUCCEEDED);
     }

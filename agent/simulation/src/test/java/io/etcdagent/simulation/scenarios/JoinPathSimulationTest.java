@@ -27,6 +27,7 @@ import org.junit.jupiter.api.Test;
  * Recovers or joins a host while faults are injected in random phases of the operation. The {@link JoinPathInvariants}
  * must hold throughout. Once the faults stop, repeating the request must make the host a voter.
  */
+@Tag("ci")
 class JoinPathSimulationTest {
 
     private static final List<Phase> PHASES = List.of(
@@ -318,6 +319,7 @@ class JoinPathSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void deadMemberReturns_isNotRemoved() {
         Scheduler.runMany(2, JoinPathSimulationTest::revivedMemberScenario);
     }

@@ -52,6 +52,7 @@ import org.junit.jupiter.params.provider.EnumSource;
  * change to a file, the agent crashes, or its host loses power, disk space or connectivity. The operation is repeated
  * if it was undone, and must reach its goal without losing an acknowledged write or creating a second cluster.
  */
+@Tag("ci")
 class OperationSimulationTest {
 
     private static final List<String> HOSTS = List.of("host1", "host2", "host3");
@@ -436,13 +437,13 @@ class OperationSimulationTest {
 
     @ParameterizedTest
     @EnumSource
+    @Tag("sample")
     void operation_withoutFault_succeeds(Case testCase) {
         Scheduler.runMany(1, scheduler -> new Cluster(scheduler, Faults.NONE).simulate(testCase));
     }
 
     @ParameterizedTest
     @EnumSource(names = {"RECOVER_ROLLED_BACK", "REBUILD_FROM_DISK"})
-    @Tag("ci")
     void operation_agentKilledInEveryPhase_isUndoneOrResumed(Case testCase) {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, Faults.EVERY_PHASE);

@@ -18,9 +18,11 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Changes the settings or the binary of some members, and restarts only those that require it. */
+@Tag("ci")
 class PendingRestartSimulationTest {
 
     private static final OperationRequest RESTART =
@@ -125,6 +127,7 @@ class PendingRestartSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void restart_degradedCluster_isRefusedOnlyIfRequired() {
         Scheduler.runMany(1, scheduler -> {
             RepairFixture fixture = new RepairFixture(scheduler, 3);

@@ -35,6 +35,7 @@ import org.junit.jupiter.api.Test;
  * names only the lost members, and only if the dry run reports no missing entries. The rebuild must either keep every
  * recoverable write, or change nothing.
  */
+@Tag("ci")
 class RebuildSimulationTest {
 
     /** {@code RollbackDetector} records the cluster's position after at most this many entries. */
@@ -383,7 +384,6 @@ class RebuildSimulationTest {
     }
 
     @Test
-    @Tag("ci")
     void stopForRebuild_needsConsentAndBackupAndSurvivesCrash() {
         Scheduler.runMany(2, RebuildSimulationTest::stopsForRebuildScenario);
     }
@@ -405,6 +405,7 @@ class RebuildSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void acceptRollback_absentVoters_areRemovedOnlyIfAllAreNamed() {
         Scheduler.runMany(1, RebuildSimulationTest::absentVotersScenario);
     }

@@ -27,12 +27,14 @@ import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests stops that do not end etcd, and stops that are not followed by a start of the same member. */
+@Tag("ci")
 class StopSimulationTest {
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
@@ -61,6 +63,7 @@ class StopSimulationTest {
         "STOP, ACTIVE, FAILED",
         "STOP, INACTIVE, ACTIVE"
     })
+    @Tag("sample")
     void stop_etcdOutlivesUnit_failsWithoutHookOrRecord(
             OperationKind kind, ActiveState before, ActiveState afterStart) {
         Scheduler.runMany(1, scheduler -> {

@@ -25,9 +25,11 @@ import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Runs ordinary operations on members in states that random faults do not produce. */
+@Tag("ci")
 class UnusualMemberSimulationTest {
 
     private static OperationState run(RepairFixture fixture, SimulatedHost host, OperationRequest request)
@@ -126,6 +128,7 @@ class UnusualMemberSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void learner_isRestartedAndRecoveredAsLearner() {
         Scheduler.runMany(1, UnusualMemberSimulationTest::learnerScenario);
     }

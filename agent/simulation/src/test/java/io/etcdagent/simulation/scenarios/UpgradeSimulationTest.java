@@ -49,6 +49,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Upgrades a cluster with faulty hooks, crashing agents and a malicious etcd client. */
+@Tag("ci")
 class UpgradeSimulationTest {
 
     private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
@@ -262,6 +263,7 @@ class UpgradeSimulationTest {
     }
 
     @Test
+    @Tag("sample")
     void upgrade_succeedsAndCanBeRepeatedButNotReverted() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);

@@ -36,6 +36,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the resource limits of the TLS listener. */
+@Tag("ci")
 class TlsListenerLimitsTest {
 
     private static final String WATCH = TlsClient.get("/v1/watch?prefix=a");

@@ -31,9 +31,11 @@ import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Assumptions;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
+@Tag("ci")
 class HttpApiProbeIT {
     private static final String STATUS_PATH =
             (EtcdBinaries.minorVersion() == 3 ? "/v3beta" : "/v3") + "/maintenance/status";

@@ -38,6 +38,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests against an etcd with authentication enabled. */
+@Tag("ci")
 class AuthenticationIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

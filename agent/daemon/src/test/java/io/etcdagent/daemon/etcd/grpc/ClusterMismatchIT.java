@@ -18,12 +18,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests failover when a member's address is taken over by another cluster. */
 @ExtendWith(DisruptibleClusterExtension.class)
+@Tag("ci")
 class ClusterMismatchIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 
 @ExtendWith(DisruptibleClusterExtension.class)
+@Tag("ci")
 class WatchIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);

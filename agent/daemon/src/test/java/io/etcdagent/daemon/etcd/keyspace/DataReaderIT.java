@@ -44,9 +44,11 @@ import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /** Tests reads from a real etcd. */
+@Tag("ci")
 class DataReaderIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(20);

@@ -25,12 +25,14 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests the classification of unresponsive members, using real sockets. */
 @ExtendWith(SharedClusterExtension.class)
+@Tag("ci")
 class LivenessIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(30);

@@ -27,12 +27,14 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks the staging etcd and the start inhibitor against a real etcd. */
+@Tag("ci")
 final class StagingEtcdIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
