@@ -24,6 +24,9 @@ record DemoCluster(Path image, TestAgents agents) {
 
     private static final int WRITERS = 4;
 
+    /** Without a pause, the writers would take most of two CPUs from the agents and their client. */
+    private static final Duration WRITE_INTERVAL = Duration.ofMillis(10);
+
     /** Starts the members and their agents, with production timeouts and with fsync enabled. */
     static DemoCluster start(Path image, int members) {
         AgentProgram agent =
@@ -41,10 +44,9 @@ record DemoCluster(Path image, TestAgents agents) {
                                 "false"))));
     }
 
-    /** Starts unthrottled writers. */
     Workload startWorkload() {
         List<URI> endpoints = agents.all().stream().map(TestAgent::endpoint).toList();
-        return Workload.start(endpoints, WRITERS, Optional.empty(), Duration.ZERO);
+        return Workload.start(endpoints, WRITERS, Optional.empty(), WRITE_INTERVAL);
     }
 
     /**

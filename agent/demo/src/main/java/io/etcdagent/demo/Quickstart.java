@@ -100,7 +100,7 @@ final class Quickstart {
                 agents.stream().map(TestAgent::etcd).toList();
         try (OutageObserver observer = OutageObserver.forAgents(agents)) {
             workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
-            runCtl(agents.get(0), OK, "rolling-restart", "-y");
+            runCtl(agents.get(0), OK, "rolling-restart", "-y", "--settle", "1s");
             workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
             List<Report.Row> rows = new ArrayList<>();
             for (TestAgent agent : agents) {
