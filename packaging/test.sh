@@ -21,8 +21,8 @@ on two CPUs.
                micromamba, and takes several hours.
   --job NAME   build what this job needs, run it even if it has passed, and show its output. The arguments
                are appended to its command, for example:
-                 --job unit -Dtest=ReportTest                 only this class
-                 --job hosts-jvm rolling_restart_under_load   only this scenario
+                 --job unit -Dtest=ReportTest -DexcludedGroups=none   only this class, with all its tiers
+                 --job hosts-jvm rolling_restart_under_load           only this scenario
   --list       print the names of the jobs, which packaging/tests/Makefile defines
 
 A job that has passed does not run again until one of its inputs changes. To resume after an interruption or a failure,

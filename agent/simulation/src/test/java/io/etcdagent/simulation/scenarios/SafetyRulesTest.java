@@ -36,7 +36,7 @@ import org.junit.jupiter.api.io.TempDir;
  * simulation detects each removal. A rule is not listed if a second, redundant rule would mask its removal. Such rules
  * have their own tests.
  *
- * <p>Every test run checks that the mutations still apply and compile. Simulating them takes minutes, so it runs only
+ * <p>CI checks that the mutations still apply and compile. Simulating them takes minutes, so it runs only
  * if {@code -Dsimulation.rules} is set to {@code all} (as in {@code packaging/test.sh --all}) or to a regular
  * expression that matches part of a rule name. A removal counts as detected only if the failing schedule passes with the
  * unchanged code.
