@@ -203,9 +203,14 @@ start_job() {
 job_has_printed() { grep -qE "$1" "$hosts_work/background.out"; }
 
 # signal_job SIGNAL PATTERN: signals the process group once it has printed the pattern, and waits for it.
-signal_job() {
+signal_job() { send_signal "$@" && wait_for_background && log "$output"; }
+
+# send_signal SIGNAL PATTERN [alone]: does not wait for the job. With "alone", its child processes get no signal.
+send_signal() {
+    local group=-
+    [ $# = 2 ] || group=''
     await 180 job_has_printed "$2" || fail "'$2' was not printed: $(cat "$hosts_work/background.out")" || return 1
-    on_host "$job_host" sh -c 'kill -s "$1" -- "-$(cat /run/job)"' sh "$1" && wait_for_background && log "$output"
+    on_host "$job_host" sh -c 'kill -s "$1" -- "$2$(cat /run/job)"' sh "$1" "$group"
 }
 
 # interrupt_every_step SOURCE HOST HOST ARGUMENT…: the last run finds nothing to do.

@@ -53,6 +53,15 @@ scenario_restore_foreign_backup() {
     restore_is_refused 'backup is of another cluster' "$copy" && restore_completes "$copy" --override same-cluster --reason 'copy of staging'
 }
 
+scenario_restore_signal_goes_back() {
+    local backup
+    assert create_operator || return 1
+    assert take_old_backup || return 1
+    cancel_during_stop INT || return 1
+    cancel_during_stop HUP || return 1
+    cancel_during_stop TERM alone
+}
+
 scenario_restore_unfinished_leaves_one_cluster() {
     local backup name
     assert create_operator && assert take_old_backup && assert make_leader host1 || return 1
@@ -122,6 +131,23 @@ turn_off_during_stop_of() {
     assert install_breakpoints "$1" && assert set_breakpoint "$1" stop &&
         start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" restore "$backup" --settle 0 --accept-loss host1,host2,host3 &&
         assert await 120 is_at_breakpoint "$1" && signal_job KILL . && assert clear_breakpoint "$1"
+}
+
+# cancel_during_stop SIGNAL [alone]: signals a restore of $backup while it stops the members.
+cancel_during_stop() {
+    assert install_breakpoints host3 || return 1
+    assert set_breakpoint host3 stop || return 1
+    start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" restore "$backup" --settle 0 --accept-loss host1,host2,host3
+    assert await 120 is_at_breakpoint host3 || return 1
+    send_signal "$1" '^Stopping' "${@:2}" || return 1
+    assert clear_breakpoint host3 || return 1
+    wait_for_background
+    log "$output"
+    assert has_no_leftovers || return 1
+    assert output_contains 'The restore was canceled.' || return 1
+    assert await 10 is_logged_out || return 1
+    ends_incident || return 1
+    assert [ "$(etcdctl_with_long_timeout host1 get /restored --print-value-only)" = new ]
 }
 
 deletes_rebuild_key() { [ "$(etcdctl_on host1 del /etcd-agent/rebuild)" = 1 ]; }

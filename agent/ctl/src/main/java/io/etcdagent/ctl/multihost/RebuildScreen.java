@@ -4,7 +4,7 @@ import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
-import io.etcdagent.ctl.core.InterruptHook;
+import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.rebuild.Candidate;
 import io.etcdagent.ctl.rebuild.ClusterRebuild;
@@ -34,6 +34,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -58,7 +59,8 @@ public final class RebuildScreen implements Operator {
     /** What messages call the procedure: "restore" or "rebuild". */
     private final String noun;
 
-    private @Nullable InterruptHook reminder;
+    /** Null until the first change, before which a signal simply ends the process. */
+    private @Nullable Interruption interruption;
 
     public RebuildScreen(EtcdAgentCtl ctl, OperationRequest request) throws CommandException {
         this.ctl = ctl;
@@ -85,10 +87,6 @@ public final class RebuildScreen implements Operator {
             return report(connect(givenUp).run());
         } catch (HostException e) {
             return report(ExitCode.REFUSED, refusal(), List.of(e.obstacle()));
-        } finally {
-            if (reminder != null) {
-                reminder.remove();
-            }
         }
     }
 
@@ -104,10 +102,23 @@ public final class RebuildScreen implements Operator {
 
     @Override
     public void onFirstChange() {
-        Notice notice =
-                Notice.of("The " + noun + " is not finished.").withNext(List.of(stepToContinue(), stepToGoBack()));
-        reminder =
-                new InterruptHook(() -> NoticeLayout.format(notice, Color.RED).forEach(terminal::printError));
+        interruption = ctl.delayExit();
+        interruption.setListener(() -> terminal.printError("Interrupted. Going back once this step has ended."));
+    }
+
+    @Override
+    public boolean hasCanceled() {
+        return interruption != null && interruption.isRequested();
+    }
+
+    @Override
+    public void onPointOfNoReturn() {
+        Notice notice = Notice.of("The " + noun + " is not finished, and it was too late to cancel it.")
+                .withNext(List.of(stepToContinue(), stepToGoBack()));
+        Objects.requireNonNull(interruption).setListener(() -> {
+            NoticeLayout.format(notice, Color.RED).forEach(terminal::printError);
+            ctl.close();
+        });
     }
 
     @Override
@@ -258,7 +269,7 @@ public final class RebuildScreen implements Operator {
     }
 
     private Notice refusal() {
-        return Notice.of("The " + noun + " is refused." + UNCHANGED);
+        return Notice.of("The " + noun + (hasCanceled() ? " was canceled." : " is refused.") + UNCHANGED);
     }
 
     private Notice describeRefusal(RebuildPlan plan, List<Obstacle> obstacles) {
@@ -329,7 +340,7 @@ public final class RebuildScreen implements Operator {
 
     private Notice describeUndo(RebuildPlan plan, List<Obstacle> obstacles) {
         Notice notice = Notice.of(
-                "The " + noun + " has failed. The members that it stopped were started again, with their old data.");
+                "The " + noun + (hasCanceled() ? " was canceled." : " has failed.")).withDetail("The members that it stopped were started again, with their old data.");
         if (obstacles.stream()
                 .flatMap(obstacle -> obstacle.gates().stream())
                 .anyMatch(gate -> gate.is(GateId.INTACT_DATA))) {

@@ -38,6 +38,8 @@ import java.util.stream.Stream;
  *   <li>Join the other hosts. One that fails does not hold up the rest.
  * </ol>
  *
+ * <p>Until the commit is requested, the operator can cancel, which takes the same way back as a failure.
+ *
  * <p>Invariant: the commit is requested only after every other host is kept from starting. Once it has been requested,
  * no host is released unless the source has proven that it did not commit and never will.
  */
@@ -87,7 +89,11 @@ public final class ClusterRebuild {
             return new RebuildResult(Status.WOULD_PROCEED, plan, List.of());
         }
         operator.onFirstChange();
-        return plan.rebuilt() ? joinOthers(plan, consent) : createCluster(plan, consent);
+        if (plan.rebuilt()) {
+            operator.onPointOfNoReturn();
+            return joinOthers(plan, consent);
+        }
+        return createCluster(plan, consent);
     }
 
     /**
@@ -183,21 +189,23 @@ public final class ClusterRebuild {
         Candidate source = plan.source().orElseThrow();
         OperationRequest rebuild = request.withAcceptLoss(consent);
         List<Obstacle> obstacles = new ArrayList<>(prepare(plan, rebuild));
-        if (!obstacles.isEmpty()) {
+        if (!obstacles.isEmpty() || operator.hasCanceled()) {
             // A source that an earlier run has stopped is not released, because a refusal changes nothing.
             List<Obstacle> leftovers = source.isStoppedForRebuild() ? List.of() : discardPreparation(source);
             obstacles.addAll(leftovers);
             return new RebuildResult(leftovers.isEmpty() ? Status.REFUSED : Status.INTERRUPTED, plan, obstacles);
         }
         obstacles.addAll(stopOthers(plan, consent));
-        if (!obstacles.isEmpty()) {
+        if (!obstacles.isEmpty() || operator.hasCanceled()) {
             // No commit was requested, so the old members need not wait for a source that has failed too.
             obstacles.addAll(discardPreparation(source));
             return startOldMembers(plan, obstacles);
         }
         operator.showProgress("Creating the new cluster on " + source.host().name() + ".");
         try {
-            require(source.host(), rebuild.withStep(RebuildStep.COMMIT), "has not completed the new cluster");
+            OperationView commit = source.host().submit(rebuild.withStep(RebuildStep.COMMIT));
+            operator.onPointOfNoReturn();
+            awaitSuccess(source.host(), commit, "has not completed the new cluster");
         } catch (HostException e) {
             obstacles.add(e.obstacle());
             return discardPreparation(source).isEmpty()
@@ -364,7 +372,12 @@ public final class ClusterRebuild {
     /** Runs an operation, and throws unless it succeeds. See {@link Obstacle#of} for {@code failure}. */
     private static OperationView require(Host host, OperationRequest operation, String failure)
             throws HostException, InterruptedException {
-        OperationView result = host.await(host.submit(operation));
+        return awaitSuccess(host, host.submit(operation), failure);
+    }
+
+    private static OperationView awaitSuccess(Host host, OperationView running, String failure)
+            throws HostException, InterruptedException {
+        OperationView result = host.await(running);
         if (result.state() != OperationState.SUCCEEDED) {
             throw new HostException(Obstacle.of(host, failure, result), false);
         }

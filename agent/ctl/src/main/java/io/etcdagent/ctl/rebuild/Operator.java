@@ -16,8 +16,14 @@ public interface Operator {
     /** Asks for the names of the members whose data is given up, and returns whether the answer has them all. */
     boolean confirmLoss(List<String> members) throws IOException;
 
-    /** Called before the first change on any host. An interruption after it leaves the procedure unfinished. */
+    /** Called before the first change on any host. From then on, a signal must only make {@link #hasCanceled} true. */
     void onFirstChange();
+
+    /** Returns whether the operator wants to go back, as after Ctrl-C. It is asked between the steps. */
+    boolean hasCanceled();
+
+    /** Called once the new cluster exists or its creation is under way, so that a signal cannot undo it. */
+    void onPointOfNoReturn();
 
     /** Waits before the hosts are asked again. */
     void sleep(Duration duration) throws InterruptedException;

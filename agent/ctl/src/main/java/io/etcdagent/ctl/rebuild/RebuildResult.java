@@ -20,7 +20,7 @@ public record RebuildResult(
 
     /** The state in which the run has left all hosts. */
     public enum Status {
-        /** Nothing was changed, because of an obstacle. */
+        /** Nothing was changed, because of an obstacle or because the operator has canceled. */
         REFUSED,
 
         /** Nothing was changed, because the operator has not accepted the loss. */

@@ -30,12 +30,14 @@ import io.etcdagent.simulation.operator.SimulatedOperator;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Random;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -220,7 +222,7 @@ class ClusterRebuildSimulationTest {
                 fixture.runBriefly();
             }
             Duration duration = scheduler.randomDuration(Duration.ofSeconds(1), Duration.ofSeconds(90));
-            switch (random.nextInt(11)) {
+            switch (random.nextInt(12)) {
                 case 0, 1 -> throw new SimulatedWorkstation.TurnedOffException();
                 case 2 -> workstation.disconnect(host, duration);
                 case 3 -> workstation.delayNextRequest();
@@ -230,6 +232,7 @@ class ClusterRebuildSimulationTest {
                 case 7 -> host.crashBeforeFileChange(Area.DATA, 1 + random.nextInt(12), random.nextBoolean());
                 case 8 -> host.fillDisk(fixture.pick(List.of(Area.values())));
                 case 9 -> fixture.etcd.isolate(host.name());
+                case 10 -> workstation.signal();
                 default -> startAllUnits();
             }
         }
@@ -462,5 +465,27 @@ class ClusterRebuildSimulationTest {
                 }));
 
         assertTrue(String.valueOf(failure.getMessage()).contains("a known obstacle"), failure::getMessage);
+    }
+
+    @Test
+    @Tag("ci")
+    void signal_afterAnyRequestBeforeCommit_leavesOldClusterServing() {
+        Scheduler.runMany(3, scheduler -> {
+            Schedule schedule = new Schedule(scheduler);
+            schedule.takeBackup();
+            Set<Status> results = EnumSet.noneOf(Status.class);
+            // Each host is examined. The source is prepared, and each other host is checked twice and stopped.
+            int requestsBeforeCommit = schedule.hosts.size() + 1 + 3 * (schedule.hosts.size() - 1);
+            for (int requests = 1; requests <= requestsBeforeCommit; requests++) {
+                schedule.workstation.afterRequests(requests, schedule.workstation::signal);
+
+                schedule.workstation.run(schedule.request).ifPresent(result -> results.add(result.status()));
+
+                schedule.fixture.await("all members serve", schedule::allServe);
+                assertTrue(schedule.oldClusterServes());
+            }
+            assertEquals(Set.of(Status.REFUSED, Status.UNDONE), results);
+            schedule.checkCluster();
+        });
     }
 }

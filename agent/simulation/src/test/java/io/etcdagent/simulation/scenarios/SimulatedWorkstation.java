@@ -54,6 +54,8 @@ final class SimulatedWorkstation implements Operator {
     private int requests;
     private boolean delaysNextRequest;
     private boolean skipsChecks;
+    private boolean signaled;
+    private boolean delaysExit;
 
     SimulatedWorkstation(Scheduler scheduler, List<SimulatedHost> hosts, Consumer<RebuildPlan> planListener) {
         this.scheduler = scheduler;
@@ -72,6 +74,8 @@ final class SimulatedWorkstation implements Operator {
             return Optional.empty();
         } finally {
             faults.clear();
+            signaled = false;
+            delaysExit = false;
             delaysNextRequest = false;
         }
     }
@@ -92,6 +96,14 @@ final class SimulatedWorkstation implements Operator {
     /** Injects a fault right after the given number of further operations have been submitted in the next run. */
     void afterRequests(int count, Runnable fault) {
         faults.put(requests + count, fault);
+    }
+
+    /** Presses Ctrl-C. */
+    void signal() {
+        signaled = true;
+        if (!delaysExit) {
+            throw new TurnedOffException();
+        }
     }
 
     void disconnect(SimulatedHost host, Duration duration) {
@@ -125,7 +137,22 @@ final class SimulatedWorkstation implements Operator {
     }
 
     @Override
-    public void onFirstChange() {}
+    public void onFirstChange() {
+        delaysExit = true;
+    }
+
+    @Override
+    public boolean hasCanceled() {
+        return signaled;
+    }
+
+    @Override
+    public void onPointOfNoReturn() {
+        delaysExit = false;
+        if (signaled) {
+            throw new TurnedOffException();
+        }
+    }
 
     @Override
     public void sleep(Duration duration) {
