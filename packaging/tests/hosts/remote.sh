@@ -98,6 +98,26 @@ scenario_remote_command_interrupted() {
         assert exits_with 0 on_admin etcd-agentctl --host ssh://deploy@host2 start
 }
 
+# The command writes more than a pipe holds after the signal, which reaches ssh too unless it is sent "alone".
+scenario_remote_command_survives_signal() {
+    local script='echo running; until rm /run/release 2>/dev/null; do sleep 0.2; done; seq 50000 && seq 50000 >&2 && touch /run/finished' target
+    expected_down=(host2)
+    assert create_operator || return 1
+    assert make_leader host1 || return 1
+    for target in alone ''; do
+        start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- sh -c "$script"
+        send_signal TERM '^running' ${target:+"$target"} || return 1
+        assert await 20 job_has_printed Interrupted || return 1
+        [ -n "$target" ] || assert await 20 is_logged_out || return 1
+        assert on_host host2 touch /run/release || return 1
+        wait_for_background
+        log "$(grep -vx '[0-9]*' <<<"$output")"
+        assert [ "$exit_status" = 143 ] || return 1
+        assert await_idle_cluster || return 1
+        assert on_host host2 rm /run/finished || return 1
+    done
+}
+
 scenario_remote_roles_and_addresses() {
     local address
     assert create_operator && assert add_login observer host1 && assert exits_with 6 on_admin etcd-agentctl --host ssh://observer@host1 health &&

@@ -12,7 +12,6 @@ import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /**
  * Connects to the socket of a remote agent through the caller's own {@code ssh}, with its configuration, keys and
@@ -42,6 +41,15 @@ public final class SshTransport extends Transport {
     private static final String CTL_SCRIPT =
             "unset ETCD_AGENTCTL_HOST; set -- etcd-agentctl \"$@\"; [ $(id -u) = 0 ] ||"
                     + " { sudo -n -l \"$@\" >/dev/null 2>&1 && exec sudo -n \"$@\"; }; exec \"$@\"";
+
+    /**
+     * Runs the script's arguments, and discards their output once the connection has ended. Their next write would
+     * otherwise kill them with SIGPIPE. Descriptors 3 and 5 lead the standard output around the pipe of the errors, and
+     * 4 carries the exit status, which a pipeline drops.
+     */
+    private static final String RELAY_SCRIPT = "relay() { cat || cat >/dev/null; }; exec 5>&1;"
+            + " status=$({ { { \"$@\" 2>&1 >&3 3>&- 4>&- 5>&-; echo $? >&4; } | relay >&2; } 3>&1 | relay >&5; } 4>&1);"
+            + " exit ${status:-255}";
 
     /** The time for answering ssh's prompts. A host that does not respond is bounded by ConnectTimeout. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofMinutes(1);
@@ -104,13 +112,18 @@ public final class SshTransport extends Transport {
      * Returns the process that runs etcd-agentctl on the host, through {@code sudo} if that allows these arguments. It
      * exits with the remote status, or with 255 if ssh has failed.
      *
-     * @param withTerminal whether the remote process gets a terminal, through which it can prompt and be interrupted
+     * @param withTerminal whether the remote process gets a terminal, through which it can prompt and be interrupted.
+     *     Without one, it runs to its end even if the connection is lost
      * @throws IOException if ssh cannot be run, or the transport is closed
      */
     public ProcessBuilder ctlProcess(List<String> arguments, boolean withTerminal) throws IOException {
-        String command = Stream.concat(Stream.of("exec", "sh", "-c", CTL_SCRIPT, "sh"), arguments.stream())
-                .map(ShellWords::quote)
-                .collect(Collectors.joining(" "));
+        List<String> words = new ArrayList<>(List.of("exec"));
+        if (!withTerminal) {
+            words.addAll(List.of("sh", "-c", RELAY_SCRIPT, "sh"));
+        }
+        words.addAll(List.of("sh", "-c", CTL_SCRIPT, "sh"));
+        words.addAll(arguments);
+        String command = words.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
         return login.session(List.of(withTerminal ? "-qt" : "-T", connectTimeout(LOGIN_TIMEOUT)), command);
     }
 

@@ -103,14 +103,7 @@ class SshTransportTest {
 
     @Test
     void ctlProcess_shellCharactersAndHostVariable_runsLocalFormWithSameArguments() throws IOException {
-        for (Map.Entry<String, String> stub : Map.of(
-                        "sudo", "exit 1", "etcd-agentctl", "printf '<%s>' \"$ETCD_AGENTCTL_HOST\" \"$@\"")
-                .entrySet()) {
-            Path file = Files.writeString(directory.resolve(stub.getKey()), "#!/bin/sh\n" + stub.getValue());
-            Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwx------"));
-        }
-        SshTransport transport = withScript(
-                "ssh://e1", "for last; do :; done; ETCD_AGENTCTL_HOST=e2 PATH=" + directory + ":$PATH sh -c \"$last\"");
+        SshTransport transport = withRemoteCtl("printf '<%s>' \"$ETCD_AGENTCTL_HOST\" \"$@\"");
 
         Process process =
                 transport.ctlProcess(List.of("a 'b'", "", "$(id); *"), false).start();
@@ -128,5 +121,43 @@ class SshTransportTest {
         assertEquals(
                 Reason.TIMED_OUT,
                 assertThrows(AgentUnreachableException.class, client::health).reason());
+    }
+
+    @Test
+    void ctlProcess_withoutTerminal_keepsStreamsApartAndReturnsStatus() throws Exception {
+        Process process = withRemoteCtl("cat; printf error >&2; exit 3")
+                .ctlProcess(List.of(), false)
+                .start();
+        try (OutputStream in = process.getOutputStream()) {
+            in.write('x');
+        }
+
+        assertEquals("x", new String(process.getInputStream().readAllBytes(), StandardCharsets.UTF_8));
+        assertEquals("error", new String(process.getErrorStream().readAllBytes(), StandardCharsets.UTF_8));
+        assertEquals(3, process.waitFor());
+    }
+
+    @Test
+    void ctlProcess_outputIsClosed_runsToItsEnd() throws Exception {
+        Process process = withRemoteCtl("cat && seq 100000 && seq 100000 >&2 && exit 7")
+                .ctlProcess(List.of(), false)
+                .start();
+
+        process.getInputStream().close();
+        process.getErrorStream().close();
+        process.getOutputStream().close();
+
+        assertEquals(7, process.waitFor());
+    }
+
+    /** Returns a transport to a host on which etcd-agentctl is the given script. */
+    private SshTransport withRemoteCtl(String script) throws IOException {
+        for (Map.Entry<String, String> stub :
+                Map.of("sudo", "exit 1", "etcd-agentctl", script).entrySet()) {
+            Path file = Files.writeString(directory.resolve(stub.getKey()), "#!/bin/sh\n" + stub.getValue());
+            Files.setPosixFilePermissions(file, PosixFilePermissions.fromString("rwx------"));
+        }
+        return withScript(
+                "ssh://e1", "for last; do :; done; ETCD_AGENTCTL_HOST=e2 PATH=" + directory + ":$PATH sh -c \"$last\"");
     }
 }

@@ -27,11 +27,13 @@ import java.util.concurrent.TimeUnit;
 final class RemoteRestart {
 
     private static final Duration CHECK_TIMEOUT = Duration.ofMinutes(2);
-    private static final long POLL_INTERVAL_MILLIS = 100;
     private static final int MAX_ERROR_BYTES = 2048;
 
     /** The exit status of ssh for its own errors (ssh(1)). */
     private static final int SSH_ERROR = 255;
+
+    /** A process that a signal has ended exits with this status plus the number of the signal. */
+    private static final int SIGNAL_BASE = 128;
 
     private final EtcdAgentCtl ctl;
     private final OperationRequest restart;
@@ -79,16 +81,12 @@ final class RemoteRestart {
                 .ctlProcess(arguments(/* dryRun= */ false), withTerminal)
                 .inheritIO()
                 .start();
-        while (!process.waitFor(POLL_INTERVAL_MILLIS, TimeUnit.MILLISECONDS)) {
-            if (interruption.isRequested()) {
-                process.destroy();
-            }
-        }
-        int status = process.exitValue();
+        interruption.setListener(() -> ctl.terminal().printError("Interrupted. " + host.name() + " goes on, but no further member will be stopped."));
+        int status = process.waitFor();
         if (status == ExitCode.OK.code()) {
             return ExitCode.OK;
         }
-        if (status == SSH_ERROR || interruption.isRequested()) {
+        if (status == SSH_ERROR || (interruption.isRequested() && status > SIGNAL_BASE)) {
             Notice notice = Notice.of("Result unknown: the connection to " + host.name() + " has ended.")
                     .withDetail("That host starts etcd by itself once the command has ended.")
                     .withNext(NextStep.here("To check its progress", Show.PROGRESS));
