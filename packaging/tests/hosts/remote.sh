@@ -118,6 +118,18 @@ scenario_remote_command_survives_signal() {
     done
 }
 
+scenario_remote_input_reaches_every_host() {
+    local name restart="etcd-agentctl --host $sudo_hosts restart --settle 0"
+    expected_down=("${cluster_hosts[@]}")
+    assert create_operator || return 1
+    assert exits_with 0 on_admin sh -c "echo patched | $restart -- tee /run/input" || return 1
+    for name in "${cluster_hosts[@]}"; do assert on_host "$name" grep -qx patched /run/input || return 1; done
+
+    assert exits_with 3 on_admin sh -c "head -c 5M /dev/zero | $restart -- tee /run/input" || return 1
+    log "$output"
+    for name in "${cluster_hosts[@]}"; do assert on_host "$name" grep -qx patched /run/input || return 1; done
+}
+
 scenario_remote_roles_and_addresses() {
     local address
     assert create_operator && assert add_login observer host1 && assert exits_with 6 on_admin etcd-agentctl --host ssh://observer@host1 health &&

@@ -20,6 +20,7 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.io.TempDir;
@@ -79,7 +80,8 @@ public abstract class CtlFixture {
                 in,
                 input != null,
                 tty,
-                colorEnabled);
+                colorEnabled,
+                Optional.empty());
     }
 
     /** Returns all commands and subcommands by their full names, such as {@code rollout pause}. */

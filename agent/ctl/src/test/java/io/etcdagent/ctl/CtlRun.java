@@ -50,7 +50,7 @@ final class CtlRun {
                 return input;
             }
         };
-        Terminal terminal = new Terminal(out, err, in, input != null, false, false);
+        Terminal terminal = new Terminal(out, err, in, input != null, false, false, Optional.empty());
         this.exitCode = CompletableFuture.supplyAsync(
                 () -> {
                     int code = Main.run(

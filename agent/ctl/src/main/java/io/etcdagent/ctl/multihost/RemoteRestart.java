@@ -7,6 +7,7 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
@@ -19,6 +20,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Runs the local form of {@code restart -- COMMAND} on another host, through SSH. The process there stops and starts
@@ -39,10 +41,27 @@ final class RemoteRestart {
     private final OperationRequest restart;
     private final List<String> command;
 
-    RemoteRestart(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) {
+    /** The input for each host, or null if the processes can inherit it. */
+    private final @Nullable RepeatedInput input;
+
+    RemoteRestart(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) throws CommandException {
         this.ctl = ctl;
         this.restart = restart;
         this.command = command;
+        this.input = ctl.hosts().size() > 1
+                ? ctl.terminal().pipedInput().map(RepeatedInput::startReading).orElse(null)
+                : null;
+    }
+
+    /** Refuses if the command on this host would get only a part of the input. */
+    private void requireWholeInput(AgentHost host) throws CommandException {
+        if (input != null && !input.isRepeatable()) {
+            Notice notice = Notice.of("Restart refused. " + host.name() + " was not stopped.")
+                    .withDetail("The input cannot be repeated for each host: the limit is "
+                            + FileSize.format(RepeatedInput.MAX_BYTES) + ".")
+                    .withNext(NextStep.manual("Copy it to a file on each host, and let the command read that"));
+            throw CommandException.refused(notice, List.of());
+        }
     }
 
     /** Refuses unless the host has the command and lets the caller run the local form. Its gates may still fail. */
@@ -60,6 +79,7 @@ final class RemoteRestart {
         }
         int status = process.exitValue();
         if (status == ExitCode.OK.code() || status == ExitCode.REFUSED.code()) {
+            requireWholeInput(host);
             return;
         }
         String errors = new String(process.getErrorStream().readNBytes(MAX_ERROR_BYTES), StandardCharsets.UTF_8);
@@ -74,15 +94,18 @@ final class RemoteRestart {
      * Runs the restart with this process's input and output. It has no timeout, because the caller's command has none.
      */
     ExitCode run(AgentHost host, Interruption interruption) throws CommandException, IOException, InterruptedException {
+        requireWholeInput(host);
         ctl.terminal().printError(Color.BOLD.apply("On " + host.name() + ":"));
         // With a terminal, the command can prompt, and Ctrl-C goes to that host instead of this process.
         boolean withTerminal = ctl.terminal().interactive() && ctl.terminal().tty();
         Process process = ssh(host)
                 .ctlProcess(arguments(/* dryRun= */ false), withTerminal)
                 .inheritIO()
+                .redirectInput(input == null ? Redirect.INHERIT : Redirect.PIPE)
                 .start();
-        interruption.setListener(() -> ctl.terminal().printError("Interrupted. " + host.name() + " goes on, but no further member will be stopped."));
-        int status = process.waitFor();
+        interruption.setListener(() -> ctl.terminal()
+                .printError("Interrupted. " + host.name() + " goes on, but no further member will be stopped."));
+        int status = input == null ? process.waitFor() : input.feed(process);
         if (status == ExitCode.OK.code()) {
             return ExitCode.OK;
         }

@@ -66,7 +66,7 @@ public final class RestartAroundCommand {
      *
      * @param restart the options, as those of an ordinary restart
      */
-    public RestartAroundCommand(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) {
+    public RestartAroundCommand(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) throws CommandException {
         this.ctl = ctl;
         this.terminal = ctl.terminal();
 

@@ -23,7 +23,7 @@ public final class StandardOutput extends OutputStream {
 
     private static final int BUFFER_SIZE = 64 * 1024;
 
-    private static final int S_IFMT = 0xF000;
+    static final int S_IFMT = 0xF000;
     private static final int S_IFIFO = 0x1000;
     private static final int S_IFSOCK = 0xC000;
     private static final int O_NONBLOCK = 0x800;

@@ -2,6 +2,7 @@ package io.etcdagent.ctl.terminal;
 
 import java.io.BufferedReader;
 import java.io.IOException;
+import java.io.InputStream;
 import java.io.InputStreamReader;
 import java.io.PrintStream;
 import java.nio.charset.Charset;
@@ -17,9 +18,18 @@ import java.util.Optional;
  *
  * @param interactive whether the user can respond to prompts
  * @param tty whether standard output is a terminal that supports redrawing
+ * @param pipedInput the bytes of standard input, if that is a pipe or a file, which only one reader gets
  */
 public record Terminal(
-        PrintStream out, PrintStream err, BufferedReader in, boolean interactive, boolean tty, boolean colorEnabled) {
+        PrintStream out,
+        PrintStream err,
+        BufferedReader in,
+        boolean interactive,
+        boolean tty,
+        boolean colorEnabled,
+        Optional<InputStream> pipedInput) {
+
+    private static final int S_IFCHR = 0x2000;
 
     public static Terminal fromEnvironment(Map<String, String> environment, StandardOutput output) {
         boolean tty = isTerminal(1) && !"dumb".equals(environment.get("TERM"));
@@ -29,7 +39,18 @@ public record Terminal(
                 new BufferedReader(new InputStreamReader(System.in, Charset.defaultCharset())),
                 isTerminal(0) && isTerminal(2),
                 tty,
-                tty && environment.getOrDefault("NO_COLOR", "").isEmpty());
+                tty && environment.getOrDefault("NO_COLOR", "").isEmpty(),
+                isInputDevice() ? Optional.empty() : Optional.of(System.in));
+    }
+
+    /** Returns whether standard input is a terminal or /dev/null. Unlike {@link #isTerminal}, it needs no /proc. */
+    private static boolean isInputDevice() {
+        try {
+            int mode = (Integer) Files.getAttribute(Path.of("/dev/stdin"), "unix:mode");
+            return (mode & StandardOutput.S_IFMT) == S_IFCHR;
+        } catch (IOException | UnsupportedOperationException e) {
+            return false;
+        }
     }
 
     /**

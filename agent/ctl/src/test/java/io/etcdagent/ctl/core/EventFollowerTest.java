@@ -26,8 +26,14 @@ class EventFollowerTest {
     @Test
     void follow_agentStaysUnreachable_failsAfterTimeout() {
         AgentClient agent = new AgentClient(new UnixSocketTransport(directory.resolve("none")), Duration.ofSeconds(10));
-        Terminal terminal =
-                new Terminal(System.out, System.err, new BufferedReader(new StringReader("")), false, false, false);
+        Terminal terminal = new Terminal(
+                System.out,
+                System.err,
+                new BufferedReader(new StringReader("")),
+                false,
+                false,
+                false,
+                Optional.empty());
         List<String> statusMessages = new ArrayList<>();
         EventFollower<RolloutView> follower = new EventFollower<>(
                 () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),

@@ -42,8 +42,8 @@ class HealthSummaryTest {
         String hosts = IntStream.rangeClosed(1, plans.size())
                 .mapToObj(n -> "ssh://e" + n)
                 .collect(Collectors.joining(","));
-        Terminal terminal =
-                new Terminal(System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false);
+        Terminal terminal = new Terminal(
+                System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false, Optional.empty());
         EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", hosts), InstantSource.system());
         try {
             Map<AgentHost, HealthReport> reports = new LinkedHashMap<>();
@@ -103,8 +103,8 @@ class HealthSummaryTest {
 
     @Test
     void merge_publishedWarning_isKeptOnlyForHostThatWasNotAsked() throws CommandException {
-        Terminal terminal =
-                new Terminal(System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false);
+        Terminal terminal = new Terminal(
+                System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false, Optional.empty());
         EtcdAgentCtl ctl =
                 new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", "ssh://e1,ssh://e2"), InstantSource.system());
         try {
