@@ -130,6 +130,18 @@ scenario_remote_input_reaches_every_host() {
     for name in "${cluster_hosts[@]}"; do assert on_host "$name" grep -qx patched /run/input || return 1; done
 }
 
+# The unit stands for a login session, except that systemd would wait for it forever instead of 90 seconds.
+scenario_remote_command_delays_no_shutdown() {
+    expected_down=(host2)
+    assert on_host host2 systemd-run -q -p TimeoutStopSec=infinity -p StandardOutput=truncate:/root/restart.out \
+        etcd-agentctl restart -- systemctl reboot || return 1
+    assert await 60 has_exited "$(cat "$hosts_work/host2/nspawn")" || return 1
+    assert complete_reboot host2 || return 1
+    log "$(on_host host2 cat /root/restart.out)"
+    assert await 60 agent_responds host2 || return 1
+    assert exits_with 0 ctl host2 start
+}
+
 scenario_remote_roles_and_addresses() {
     local address
     assert create_operator && assert add_login observer host1 && assert exits_with 6 on_admin etcd-agentctl --host ssh://observer@host1 health &&

@@ -1,8 +1,13 @@
 package io.etcdagent.ctl.core;
 
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.lang.ProcessBuilder.Redirect;
+import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Delays the exit after SIGINT, SIGTERM or SIGHUP until it is closed, so that a member is not left stopped. The exit
@@ -10,20 +15,51 @@ import java.util.concurrent.TimeUnit;
  */
 public final class Interruption implements AutoCloseable {
 
+    private static final long SHUTDOWN_POLL_SECONDS = 2;
+
     private final CountDownLatch requested = new CountDownLatch(1);
     private final CountDownLatch closed = new CountDownLatch(1);
     private final InterruptHook hook = new InterruptHook(this::delayExit);
 
     private volatile Runnable listener = () -> {};
+    private volatile @Nullable Runnable shutdownListener;
 
     private void delayExit() {
         requested.countDown();
         listener.run();
         try {
-            closed.await();
+            while (!closed.await(SHUTDOWN_POLL_SECONDS, TimeUnit.SECONDS)) {
+                Runnable lastAction = shutdownListener;
+                if (lastAction != null && isHostShuttingDown()) {
+                    lastAction.run();
+                    return;
+                }
+            }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
+    }
+
+    /** Asks systemd; see is-system-running in systemctl(1). */
+    private static boolean isHostShuttingDown() throws InterruptedException {
+        try {
+            Process process = new ProcessBuilder("systemctl", "is-system-running")
+                    .redirectError(Redirect.DISCARD)
+                    .start();
+            try (BufferedReader output = process.inputReader(StandardCharsets.UTF_8)) {
+                return process.waitFor(SHUTDOWN_POLL_SECONDS, TimeUnit.SECONDS) && "stopping".equals(output.readLine());
+            } finally {
+                process.destroy();
+            }
+        } catch (IOException ignored) {
+            // A workstation need not have systemd.
+            return false;
+        }
+    }
+
+    /** Lets the process exit after this action if the host shuts down, for work that cannot be completed then. */
+    public void exitOnShutdown(Runnable lastAction) {
+        shutdownListener = lastAction;
     }
 
     /** Replaces the action that a signal causes. If one has already arrived, the action runs now, and perhaps twice. */

@@ -66,7 +66,8 @@ public final class RestartAroundCommand {
      *
      * @param restart the options, as those of an ordinary restart
      */
-    public RestartAroundCommand(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) throws CommandException {
+    public RestartAroundCommand(EtcdAgentCtl ctl, OperationRequest restart, List<String> command)
+            throws CommandException {
         this.ctl = ctl;
         this.terminal = ctl.terminal();
 
@@ -78,6 +79,8 @@ public final class RestartAroundCommand {
 
     public ExitCode run() throws CommandException, IOException, InterruptedException {
         interruption.setListener(() -> terminal.printError("Interrupted. No further member will be stopped."));
+        // systemd starts nothing during a shutdown, and another host starts its member by itself.
+        interruption.exitOnShutdown(this::reportShutdown);
         requireUsableHosts();
         Survey survey = Survey.of(ctl.hosts());
         survey.requireAll();
@@ -107,6 +110,12 @@ public final class RestartAroundCommand {
             remaining.remove(host);
         }
         return ExitCode.OK;
+    }
+
+    private void reportShutdown() {
+        Notice notice = Notice.of("The restart is not finished, because this host is shutting down.")
+                .withNext(NextStep.findCause().withPurpose("To see what remains after the boot"));
+        NoticeLayout.format(notice, Color.RED).forEach(terminal::printError);
     }
 
     private OperationRunner runner(AgentHost host) {
