@@ -21,6 +21,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
@@ -243,5 +244,24 @@ final class RolloutCommandsTest extends CtlFixture {
             assertEquals(0, assertOutContains("\\u001b]0;x\\u0007", result));
             assertFalse(result.out().contains("\u001b"), result.out());
         }
+    }
+
+    @Test
+    void rollingRestart_reboot_asksWhetherToRebootTheHosts() throws IOException {
+        input = "n";
+        RolloutView plan = rollout("", RolloutState.PLANNED, SECOND_PENDING, member(1, PENDING, null, ""));
+        startAgent(
+                json(200, plan.toBuilder().hook(OperationRequest.REBOOT).build()),
+                json(
+                        200,
+                        plan.toBuilder()
+                                .hook(OperationRequest.REBOOT_IF_REQUIRED)
+                                .members(List.of(SECOND_PENDING))
+                                .build()));
+
+        assertErrContains(
+                "Reboot the hosts of etcd-2, etcd-1, one at a time? [y/N]", ctl("rolling-restart", "--reboot"));
+        assertErrContains(
+                "Reboot the host of etcd-2, if required? [y/N]", ctl("rolling-restart", "--reboot", "--if-required"));
     }
 }

@@ -316,14 +316,15 @@ public final class RolloutCommands {
     static ExitCode start(EtcdAgentCtl ctl, RolloutRequest request, boolean confirmed, boolean detach)
             throws AgentException, CommandException, IOException, InterruptedException {
         if (request.dryRun()) {
-            return showPlan(ctl, request, /* prompting= */ false);
+            return showPlan(ctl, submit(ctl, request), /* prompting= */ false);
         }
         if (!confirmed) {
             ctl.requireInteractive();
-            if (showPlan(ctl, request.withDryRun(true), /* prompting= */ true) != ExitCode.OK) {
+            RolloutView plan = submit(ctl, request.withDryRun(true));
+            if (showPlan(ctl, plan, /* prompting= */ true) != ExitCode.OK) {
                 return ExitCode.REFUSED;
             }
-            if (!ctl.terminal().confirm("Start the rollout?")) {
+            if (!ctl.terminal().confirm(RolloutFormatter.formatQuestion(plan))) {
                 return ctl.reportNotConfirmed();
             }
         }
@@ -331,21 +332,20 @@ public final class RolloutCommands {
         return detach ? show(ctl, initialState) : watch(ctl, initialState);
     }
 
-    private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutRequest request, boolean prompting)
-            throws AgentException, CommandException {
-        RolloutView plan = submit(ctl, request);
+    private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutView plan, boolean prompting) {
         boolean passed = plan.gates().stream().allMatch(GateView::passed);
+        RolloutView shown = plan;
         if (prompting && !ctl.isJson()) {
             // The agent's summary speaks of a dry run, which the operator has not asked for.
             String summary = passed
                     ? "The safety checks pass. The plan is:"
                     : plan.kind().displayName() + " refused. Nothing was started.";
             Notice notice = Objects.requireNonNullElse(plan.notice(), Notice.of(summary));
-            plan = plan.toBuilder()
+            shown = plan.toBuilder()
                     .notice(new Notice(summary, notice.details(), notice.next()))
                     .build();
         }
-        ctl.print(plan, view -> RolloutFormatter.format(view, ctl.now(), !prompting, ctl.steps()));
+        ctl.print(shown, view -> RolloutFormatter.format(view, ctl.now(), !prompting, ctl.steps()));
         return passed ? ExitCode.OK : ExitCode.REFUSED;
     }
 

@@ -213,6 +213,18 @@ public final class RolloutFormatter {
         return rollout.notes().stream().map(note -> "Note: " + note).toList();
     }
 
+    /** Returns the question that confirms a plan. */
+    static String formatQuestion(RolloutView plan) {
+        if (!OperationRequest.isRebootHook(plan.hook())) {
+            return "Start the rollout?";
+        }
+        List<String> names = plan.membersInState(RolloutMemberState.PENDING).stream()
+                .map(member -> formatShortName(plan, member))
+                .toList();
+        String hosts = names.size() == 1 ? "the host of " + names.get(0) : "the hosts of " + String.join(", ", names) + ", one at a time";
+        return "Reboot " + hosts + (OperationRequest.REBOOT.equals(plan.hook()) ? "?" : ", if required?");
+    }
+
     /** Formats the result of a watched rollout. */
     static List<String> formatResult(RolloutView rollout, RemoteSteps remote) {
         List<String> lines = new ArrayList<>(formatSummary(rollout));
