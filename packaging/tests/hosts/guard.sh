@@ -222,12 +222,22 @@ scenario_guard_cancels_waiting_job_on_agent_removal() {
     assert exits_with 0 ctl host1 start && assert install_agent host2
 }
 
-# This scenario must run last, because the agent cannot be installed again after expose_boot_id.
+# An upgrade of systemd and of the agent, between the lock and the reboot, must not pass for that reboot.
+scenario_guard_reexec_is_no_boot() {
+    assert exits_with 0 ctl host2 reboot-lock guard --timeout 90s --job reboot || return 1
+    assert on_host host2 sh -c 'systemctl daemon-reexec && systemctl restart etcd-agent' || return 1
+    assert await 60 restart_is_refused_for host2 'has held the reboot lock' || return 1
+    assert exits_with 0 ctl host2 start
+}
+
+# restart_is_refused_for HOST TEXT
+restart_is_refused_for() { [[ $(ctl "$1" restart --dry-run 2>&1) = *"$2"* ]]; }
+
 scenario_guard_serializes_reboots() {
     local old_boot_ids
     expected_down=("${cluster_hosts[@]}")
     old_boot_ids=$(boot_ids)
-    assert for_each_host enable_guard && assert for_each_host expose_boot_id && assert await_idle_cluster &&
+    assert for_each_host enable_guard && assert await_idle_cluster &&
         assert for_each_host touch_unit_file && assert for_each_host reboot_host && assert for_each_host complete_reboot && assert await_idle_cluster &&
         assert boot_ids_changed "$old_boot_ids" && assert for_each_host guard_is_active
 }

@@ -317,22 +317,8 @@ scenario_rollout_waits_for_maintenance_window() {
 
 rollout_waits_for_window() { api "$1" /v1/rollouts/current | grep -q 'Waiting for the maintenance window, which opens at'; }
 
-install_reboot_hook() { expose_boot_id "$1" && on_host "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/; }
+install_reboot_hook() { on_host "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/; }
 remove_reboot_hook() { on_host "$1" rm /etc/etcd-agent/hooks.d/reboot; }
-
-# systemd-nspawn sets the boot ID with a bind mount, which is not visible in a unit with a private /proc. Once
-# /run/boot-id exists, the unit's bind mount fails for privileged commands. Those failures are ignored, because the
-# commands have already run once by then.
-expose_boot_id() {
-    install -D -m 0644 /dev/stdin "$(host_root "$1")/usr/local/lib/systemd/system/etcd-agent.service.d/boot-id.conf" <<END
-[Service]
-ExecStartPre=
-$(sed -n 's/^ExecStartPre=+/ExecStartPre=-+/p' "$(host_root "$1")/usr/lib/systemd/system/etcd-agent.service")
-ExecStartPre=-+/usr/bin/install -m 0444 /proc/sys/kernel/random/boot_id /run/boot-id
-BindReadOnlyPaths=-/run/boot-id:/proc/sys/kernel/random/boot_id
-END
-    on_host "$1" sh -c 'systemctl daemon-reload && systemctl restart etcd-agent' && await 60 agent_responds "$1"
-}
 
 # A reboot terminates the container, so the test has to boot it again.
 complete_reboot() { await_shutdown "$1" && host_boot "$1"; }

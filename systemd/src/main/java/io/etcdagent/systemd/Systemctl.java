@@ -60,13 +60,18 @@ public final class Systemctl {
      */
     public Map<String, List<String>> showAll(UnitName unit, List<String> properties) throws SystemdException {
         Map<String, List<String>> values = new LinkedHashMap<>();
-        query(unit, properties)
+        query(unit.value(), "--property=" + String.join(",", properties), "--", unit.value())
                 .lines()
                 .map(line -> line.split("=", 2))
                 .filter(property -> property.length == 2)
                 .forEach(property -> values.computeIfAbsent(property[0], name -> new ArrayList<>())
                         .add(property[1]));
         return values;
+    }
+
+    /** Returns a property of the service manager itself, or an empty string if it has none of that name. */
+    public String showManager(String property) throws SystemdException {
+        return query("the service manager", "--property=" + property, "--value").strip();
     }
 
     /** Reads the definition of a service. A missing unit is reported through {@link ServiceDefinition#loadState()}. */
@@ -150,13 +155,13 @@ public final class Systemctl {
                     "cannot reach the helper that starts and stops units (" + e.getMessage() + ")", e);
         }
         if (!("\n" + output).endsWith("\nok\n")) {
-            throw Failure.explain(verb, unit, output);
+            throw Failure.explain(verb, unit.value(), output);
         }
     }
 
-    private String query(UnitName unit, List<String> properties) throws SystemdException {
-        List<String> argv = List.of(
-                program, "--no-pager", "show", "--property=" + String.join(",", properties), "--", unit.value());
+    private String query(String subject, String... arguments) throws SystemdException {
+        List<String> argv = new ArrayList<>(List.of(program, "--no-pager", "show"));
+        argv.addAll(List.of(arguments));
         Command.Result result;
         try {
             result = new Command(argv, timeout).run();
@@ -164,7 +169,7 @@ public final class Systemctl {
             throw new SystemdException("systemctl failed: " + e.getMessage(), e);
         }
         if (!result.succeeded()) {
-            throw Failure.explain("show", unit, result.stderr());
+            throw Failure.explain("show", subject, result.stderr());
         }
         return result.stdout();
     }
@@ -189,12 +194,12 @@ public final class Systemctl {
             this.messageFormat = messageFormat;
         }
 
-        static SystemdException explain(String verb, UnitName unit, String output) {
+        static SystemdException explain(String verb, String subject, String output) {
             Failure failure = Stream.of(values())
                     .filter(candidate -> candidate.stderrPattern.matcher(output).find())
                     .findFirst()
                     .orElse(OTHER);
-            return new SystemdException(failure.messageFormat.formatted(verb, unit) + " ("
+            return new SystemdException(failure.messageFormat.formatted(verb, subject) + " ("
                     + output.lines().findFirst().orElse("no message") + ")");
         }
     }

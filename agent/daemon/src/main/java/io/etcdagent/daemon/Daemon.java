@@ -90,7 +90,7 @@ final class Daemon implements AutoCloseable {
                 platform.createBackupHooks(config, stateDirectory, time),
                 () -> ClusterKey.read(platform.clusterKeyFile()),
                 platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
-                BootId::read,
+                BootId.read(),
                 platform.createOperationStore(stateDirectory),
                 threads.connect(config, tls, () -> configTracker.current().endpoint()),
                 tls,

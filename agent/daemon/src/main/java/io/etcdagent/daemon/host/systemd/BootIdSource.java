@@ -6,6 +6,9 @@ import org.jspecify.annotations.Nullable;
 
 /** Supplies the ID of the current boot. */
 public interface BootIdSource {
+    /** Separates the kernel's part of an ID from that of systemd, which may be missing, as in the files of 0.4.0. */
+    String SEPARATOR = "+";
+
     String id() throws IOException;
 
     /** Returns the ID, or empty if it cannot be read. */
@@ -19,6 +22,11 @@ public interface BootIdSource {
 
     /** Returns whether the host has booted again since the given boot. Returns false if either ID is unknown. */
     default boolean hasRebootedSince(@Nullable String earlierId) {
-        return earlierId != null && find().filter(id -> !id.equals(earlierId)).isPresent();
+        return earlierId != null
+                && find().filter(id -> !isSameBoot(id, earlierId)).isPresent();
+    }
+
+    private static boolean isSameBoot(String first, String second) {
+        return first.equals(second) || first.startsWith(second + SEPARATOR) || second.startsWith(first + SEPARATOR);
     }
 }
