@@ -62,6 +62,31 @@ scenario_restore_signal_goes_back() {
     cancel_during_stop TERM alone
 }
 
+scenario_restore_names_stopped_services() {
+    local backup name
+    assert create_operator || return 1
+    assert take_old_backup || return 1
+    assert for_each_host start_neighbor no || return 1
+
+    assert exits_with 0 ctl host2 restart --settle 0 -- systemctl restart etcd-agent || return 1
+    log "$output"
+    run_printed_step host2 neighbor || return 1
+    assert exits_with 0 ctl host1 rolling-restart -y --settle 1 || return 1
+    log "$output"
+    for name in "${cluster_hosts[@]}"; do assert output_contains "On $name: neighbor.service ran before" || return 1; done
+
+    # The start inhibitor makes the restarts of the last two fail.
+    assert start_neighbor no host1 || return 1
+    for name in host2 host3; do assert start_neighbor always "$name" || return 1; done
+    restore_completes "$backup" || return 1
+    for name in "${cluster_hosts[@]}"; do
+        output=$(cat "$hosts_work/restore.out")
+        run_printed_step "$name" "$name: systemctl start" || return 1
+        assert on_host "$name" systemctl -q is-active neighbor || return 1
+        assert on_host "$name" systemctl stop neighbor || return 1
+    done
+}
+
 scenario_restore_unfinished_leaves_one_cluster() {
     local backup name
     assert create_operator && assert take_old_backup && assert make_leader host1 || return 1
@@ -148,6 +173,13 @@ cancel_during_stop() {
     assert await 10 is_logged_out || return 1
     ends_incident || return 1
     assert [ "$(etcdctl_with_long_timeout host1 get /restored --print-value-only)" = new ]
+}
+
+# start_neighbor RESTART HOST: starts a service that requires etcd, and exits when etcd does.
+start_neighbor() {
+    printf '%s\n' '[Unit]' Requires=etcd.service After=etcd.service '[Service]' "Restart=$1" RestartSec=2 \
+        'ExecStart=sh -c "tail -f -s 0.1 --pid=$(systemctl show -P MainPID etcd) /dev/null"' >"$(host_root "$2")/etc/systemd/system/neighbor.service"
+    on_host "$2" sh -c 'systemctl daemon-reload && systemctl start neighbor'
 }
 
 deletes_rebuild_key() { [ "$(etcdctl_on host1 del /etcd-agent/rebuild)" = 1 ]; }

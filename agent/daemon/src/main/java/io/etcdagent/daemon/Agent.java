@@ -88,6 +88,7 @@ import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
+import io.etcdagent.daemon.operation.engine.DependentServices;
 import io.etcdagent.daemon.operation.engine.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.engine.OperationHistory;
 import io.etcdagent.daemon.operation.engine.Operations;
@@ -531,6 +532,8 @@ public final class Agent implements AutoCloseable {
                 services,
                 new OperationCatalog(services, replacement, storage)::specOf,
                 host.bootIdSource(),
+                new DependentServices(
+                        services.localEtcd().unit(), config.stateDirectory().resolve("dependents.json")),
                 new OperationHistory(config.stateDirectory().resolve("operations"), Optional.of(incidents), time),
                 counters::trackOperation,
                 time);

@@ -230,7 +230,7 @@ public final class RebuildScreen implements Operator {
             case NOT_ACCEPTED -> reportNotAccepted(plan);
             case WOULD_PROCEED ->
                 report(ExitCode.OK, Notice.of("Dry run: the " + noun + " can proceed." + UNCHANGED), obstacles);
-            case UNDONE -> report(ExitCode.FAILED, describeUndo(plan, obstacles), obstacles);
+            case UNDONE -> report(ExitCode.FAILED, describeUndo(result), obstacles);
             case INTERRUPTED ->
                 report(
                         ExitCode.FAILED,
@@ -338,14 +338,15 @@ public final class RebuildScreen implements Operator {
         return report(ExitCode.REFUSED, ctl.withRetryStep(notice, List.of(gate)), List.of());
     }
 
-    private Notice describeUndo(RebuildPlan plan, List<Obstacle> obstacles) {
-        Notice notice = Notice.of(
-                "The " + noun + (hasCanceled() ? " was canceled." : " has failed.")).withDetail("The members that it stopped were started again, with their old data.");
-        if (obstacles.stream()
+    private Notice describeUndo(RebuildResult result) {
+        Notice notice = Notice.of("The " + noun + (hasCanceled() ? " was canceled." : " has failed."))
+                .withDetail("The members that it stopped were started again, with their old data.")
+                .withNext(result.remainingSteps());
+        if (result.obstacles().stream()
                 .flatMap(obstacle -> obstacle.gates().stream())
                 .anyMatch(gate -> gate.is(GateId.INTACT_DATA))) {
             // The data of a running member is checked only by the commit.
-            Candidate source = plan.source().orElseThrow();
+            Candidate source = result.plan().source().orElseThrow();
             String unit = ShellWords.quote(source.health().node().unit().name());
             notice = notice.withNext(NextStep.forCaller(
                             "To have another source chosen",

@@ -221,7 +221,9 @@ public final class RolloutFormatter {
         List<String> names = plan.membersInState(RolloutMemberState.PENDING).stream()
                 .map(member -> formatShortName(plan, member))
                 .toList();
-        String hosts = names.size() == 1 ? "the host of " + names.get(0) : "the hosts of " + String.join(", ", names) + ", one at a time";
+        String hosts = names.size() == 1
+                ? "the host of " + names.get(0)
+                : "the hosts of " + String.join(", ", names) + ", one at a time";
         return "Reboot " + hosts + (OperationRequest.REBOOT.equals(plan.hook()) ? "?" : ", if required?");
     }
 
@@ -365,6 +367,14 @@ public final class RolloutFormatter {
         }
         if (rollout.upgrade() == null) {
             lines.addAll(formatNotes(rollout));
+        }
+        if (rollout.kind() != RolloutKind.DEFRAGMENT) {
+            // A successful restart has details only if something is left over, such as a service that has stopped.
+            for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.SUCCEEDED)) {
+                Stream.ofNullable(member.notice())
+                        .flatMap(result -> result.details().stream())
+                        .forEach(detail -> lines.add("On " + formatShortName(rollout, member) + ": " + detail));
+            }
         }
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
             List<String> gates = NoticeLayout.formatFailedGates(member.gates());

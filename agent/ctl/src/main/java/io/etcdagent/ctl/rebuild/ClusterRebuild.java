@@ -55,6 +55,9 @@ public final class ClusterRebuild {
     private final OperationRequest request;
     private final Optional<String> givenUp;
 
+    /** What the agents have left to the operator so far. */
+    private final List<NextStep> remainingSteps = new ArrayList<>();
+
     /** Creates the procedure. See {@link RebuildPlanner#RebuildPlanner} for the request and {@code givenUp}. */
     public ClusterRebuild(List<Host> hosts, Operator operator, OperationRequest request, Optional<String> givenUp) {
         this.hosts = List.copyOf(hosts);
@@ -205,7 +208,7 @@ public final class ClusterRebuild {
         try {
             OperationView commit = source.host().submit(rebuild.withStep(RebuildStep.COMMIT));
             operator.onPointOfNoReturn();
-            awaitSuccess(source.host(), commit, "has not completed the new cluster");
+            keepShellSteps(source.host(), awaitSuccess(source.host(), commit, "has not completed the new cluster"));
         } catch (HostException e) {
             obstacles.add(e.obstacle());
             return discardPreparation(source).isEmpty()
@@ -299,7 +302,9 @@ public final class ClusterRebuild {
         return new RebuildResult(
                 failures.isEmpty() ? Status.UNDONE : Status.INTERRUPTED,
                 plan,
-                Stream.concat(causes.stream(), failures.stream()).distinct().toList());
+                Stream.concat(causes.stream(), failures.stream()).distinct().toList(),
+                Optional.empty(),
+                List.copyOf(remainingSteps));
     }
 
     private HealthReport awaitQuorum(Host host) throws HostException, InterruptedException {
@@ -325,12 +330,11 @@ public final class ClusterRebuild {
             return new RebuildResult(Status.JOINS_REMAIN, plan, List.of(e.obstacle()));
         }
         List<Obstacle> obstacles = new ArrayList<>();
-        List<NextStep> steps = new ArrayList<>();
         for (Host host : hostsOf(plan.others())) {
             operator.showProgress("Joining " + host.name() + ".");
             try {
                 Notice notice = require(host, join, "has not joined").notice();
-                steps.addAll(host.adapt(notice == null ? List.of() : notice.next()));
+                remainingSteps.addAll(host.adapt(notice == null ? List.of() : notice.next()));
             } catch (HostException e) {
                 obstacles.add(e.obstacle());
             }
@@ -343,7 +347,7 @@ public final class ClusterRebuild {
                 plan,
                 obstacles,
                 Optional.ofNullable(join.cluster()),
-                steps);
+                List.copyOf(remainingSteps));
     }
 
     /** Returns a join that is refused if the source's endpoint has come to belong to another cluster. */
@@ -385,14 +389,15 @@ public final class ClusterRebuild {
     }
 
     /** Runs an operation on all hosts at once, and returns an obstacle for each on which it has not succeeded. */
-    private static List<Obstacle> requireOfAll(
-            List<Host> selected, Function<Host, OperationRequest> operation, String failure)
+    private List<Obstacle> requireOfAll(List<Host> selected, Function<Host, OperationRequest> operation, String failure)
             throws InterruptedException {
         List<HostException> failures = new ArrayList<>();
         List<Obstacle> obstacles = new ArrayList<>();
         runOnAll(selected, operation, failures).forEach((host, result) -> {
             if (result.state() != OperationState.SUCCEEDED) {
                 obstacles.add(Obstacle.of(host, failure, result));
+            } else {
+                keepShellSteps(host, result);
             }
         });
         failures.forEach(exception -> obstacles.add(exception.obstacle()));
@@ -422,6 +427,16 @@ public final class ClusterRebuild {
             }
         }
         return results;
+    }
+
+    /** Keeps the steps for a host's own tools, such as the start of a service. The others are this procedure's work. */
+    private void keepShellSteps(Host host, OperationView result) {
+        remainingSteps.addAll(host.adapt(Stream.ofNullable(result.notice())
+                .flatMap(notice -> notice.next().stream())
+                .filter(step -> Stream.ofNullable(step.actions())
+                        .flatMap(List::stream)
+                        .anyMatch(action -> action.type().equals(NextStep.ActionView.SHELL)))
+                .toList()));
     }
 
     private static List<Host> hostsOf(List<Candidate> candidates) {

@@ -9,7 +9,7 @@ import java.util.Optional;
  *
  * @param obstacles why it did not complete
  * @param clusterId the ID of the new cluster, once that is known to exist
- * @param remainingSteps what the agents have left to the operator after their joins, such as enabling a unit
+ * @param remainingSteps what the agents have left to the operator, such as enabling a unit
  */
 public record RebuildResult(
         Status status,

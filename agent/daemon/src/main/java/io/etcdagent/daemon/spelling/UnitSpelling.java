@@ -9,6 +9,8 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
+import java.util.List;
+import java.util.stream.Collectors;
 
 /**
  * Spells steps for an etcd that runs as a systemd service.
@@ -29,6 +31,12 @@ public record UnitSpelling(String unit) implements Spelling {
                 step.actions().stream()
                         .map(action -> line(action, step.place()))
                         .toList());
+    }
+
+    /** Returns the command that starts services other than etcd. */
+    public static Action.Shell startServices(List<String> names) {
+        return new Action.Shell(
+                "systemctl start " + names.stream().map(ShellWords::quote).collect(Collectors.joining(" ")));
     }
 
     private String line(Action action, Place place) {

@@ -72,6 +72,11 @@ public interface EtcdUnit {
         return List.of();
     }
 
+    /** Returns the sorted names of the running services that depend on etcd, directly or through other services. */
+    default List<String> runningDependents() throws UnitException {
+        return List.of();
+    }
+
     /** Returns whether the unit must be enabled before it starts at boot. */
     default boolean isDisabled() throws UnitException {
         return false;

@@ -72,6 +72,15 @@ public final class SystemdUnit implements EtcdUnit {
     private static final List<String> STARTED_BY =
             List.of("WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy");
 
+    /** The properties that list the units which depend on a unit (systemd.unit(5)). */
+    private static final List<String> DEPENDENTS =
+            List.of("RequiredBy", "RequisiteOf", "BoundBy", "ConsistsOf", "WantedBy");
+
+    /** Limits the search for dependent services, each of which takes a query. */
+    private static final int MAX_DEPENDENTS = 32;
+
+    private static final Set<String> STOPPED_STATES = Set.of("inactive", "failed", "deactivating");
+
     /** The directories that change with a daemon-reload, and when a service is enabled without one. */
     private static final List<String> ENABLEMENT_DIRECTORIES =
             List.of("/run/systemd", "/etc/systemd/system/multi-user.target.wants");
@@ -176,10 +185,8 @@ public final class SystemdUnit implements EtcdUnit {
      * program which has enabled a unit at runtime does so at every boot.
      */
     private boolean mayStartAtBoot(String name, Set<String> visited) throws UnitException {
-        UnitName candidate;
-        try {
-            candidate = new UnitName(name);
-        } catch (IllegalArgumentException e) {
+        UnitName candidate = parseName(name).orElse(null);
+        if (candidate == null) {
             // A device, for example, which needs no enabling.
             return true;
         }
@@ -213,6 +220,45 @@ public final class SystemdUnit implements EtcdUnit {
         return running.stream().sorted().toList();
     }
 
+    /** {@inheritDoc} Omits the agent's own units, and jobs that end by themselves (Type=oneshot). */
+    @Override
+    public List<String> runningDependents() throws UnitException {
+        List<String> query = Stream.concat(Stream.of("ActiveState", "Type"), DEPENDENTS.stream())
+                .toList();
+        List<UnitName> services = new ArrayList<>(List.of(unit));
+        List<String> running = new ArrayList<>();
+        for (int index = 0; index < services.size() && index <= MAX_DEPENDENTS; index++) {
+            UnitName service = services.get(index);
+            ServiceProperties properties = ServiceProperties.read(systemctl, service, query);
+            String state = properties.get("ActiveState");
+            boolean job = state.equals("activating") && properties.get("Type").equals("oneshot");
+            if (!service.equals(unit) && !STOPPED_STATES.contains(state) && !job) {
+                running.add(service.value());
+            }
+            services.addAll(dependentServices(properties)
+                    .filter(found -> !services.contains(found))
+                    .toList());
+        }
+        return running.stream().sorted().toList();
+    }
+
+    private static Stream<UnitName> dependentServices(ServiceProperties properties) {
+        return DEPENDENTS.stream()
+                .flatMap(property -> splitNames(properties.values().getOrDefault(property, "")).stream())
+                .filter(name -> name.endsWith(".service") && !name.startsWith("etcd-agent"))
+                .distinct()
+                .flatMap(name -> parseName(name).stream());
+    }
+
+    /** Returns empty for a unit that the agent does not query. */
+    private static Optional<UnitName> parseName(String name) {
+        try {
+            return Optional.of(new UnitName(name));
+        } catch (IllegalArgumentException e) {
+            return Optional.empty();
+        }
+    }
+
     /** Splits a list of units. systemctl quotes a name that has a backslash, and doubles the backslash. */
     private static List<String> splitNames(String list) {
         return Stream.of(list.replace("\"", "").replace("\\\\", "\\").split(" ", -1))
@@ -224,7 +270,7 @@ public final class SystemdUnit implements EtcdUnit {
         try {
             String state = ServiceProperties.read(systemctl, new UnitName(name), List.of("ActiveState"))
                     .get("ActiveState");
-            return !Set.of("inactive", "failed", "deactivating").contains(state);
+            return !STOPPED_STATES.contains(state);
         } catch (IllegalArgumentException ignored) {
             // A type of unit that the agent does not query, such as a swap area.
             return true;

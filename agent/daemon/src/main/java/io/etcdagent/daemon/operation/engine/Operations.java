@@ -106,6 +106,7 @@ public final class Operations implements AutoCloseable {
     private final GateCheck gateCheck;
     private final Hooks hooks;
     private final BootIdSource bootIdSource;
+    private final DependentServices dependents;
     private final Function<OperationKind, OperationSpec> specs;
     private final OperationHistory history;
     private final Function<OperationKind, Consumer<OperationEvent>> listenerFactory;
@@ -139,6 +140,7 @@ public final class Operations implements AutoCloseable {
             OperationServices services,
             Function<OperationKind, OperationSpec> specs,
             BootIdSource bootIdSource,
+            DependentServices dependents,
             OperationHistory history,
             Function<OperationKind, Consumer<OperationEvent>> listenerFactory,
             Time time) {
@@ -149,6 +151,7 @@ public final class Operations implements AutoCloseable {
         this.gateCheck = services.gates();
         this.hooks = services.hookRunner().hooks();
         this.bootIdSource = bootIdSource;
+        this.dependents = dependents;
         this.specs = specs;
         this.history = history;
         this.listenerFactory = listenerFactory;
@@ -613,14 +616,27 @@ public final class Operations implements AutoCloseable {
                 && (kind == OperationKind.START || kind.needsExplicitStart() || kind.changesMembership());
     }
 
-    private static OperationResult runOperation(Operation operation) throws InterruptedException {
+    private OperationResult runOperation(Operation operation) throws InterruptedException {
         try {
-            return operation.run.request().dryRun() ? operation.dryRun() : operation.run();
+            return operation.run.request().dryRun() ? operation.dryRun() : runAndCheckDependents(operation);
         } catch (RuntimeException e) {
             log.error("Operation {} failed with an internal error", operation.run.id(), e);
             return OperationResult.unfinished(
                     internalError(operation.run.request().kind().displayName(), e));
         }
+    }
+
+    private OperationResult runAndCheckDependents(Operation operation) throws InterruptedException {
+        OperationKind kind = operation.run.request().kind();
+        if (!kind.stopsEtcd() && kind != OperationKind.START) {
+            return operation.run();
+        }
+        dependents.remember(/* continuing= */ !(pendingWork() instanceof PendingWork.None));
+        OperationResult result = operation.run();
+        boolean tooEarly = result.unfinished()
+                || result.state() == OperationState.REFUSED
+                || (kind == OperationKind.STOP && result.state() == OperationState.SUCCEEDED);
+        return tooEarly ? result : result.withNotice(dependents.report(result.notice()));
     }
 
     private static Notice internalError(String activity, RuntimeException e) {

@@ -328,4 +328,23 @@ class SystemdUnitTest {
         assertEquals(expected, unit.mayStartAtBoot());
         assertEquals(calls, systemd.calls());
     }
+
+    @Test
+    void runningDependents_followsServicesAndOmitsJobsTargetsAndOwnUnits() throws Exception {
+        systemd.setProperties(Map.of(
+                "ActiveState",
+                "active",
+                "RequiredBy",
+                "dead.service backup.service",
+                "WantedBy",
+                "multi-user.target looping.service",
+                "ConsistsOf",
+                "etcd-agent-guard.service"));
+        systemd.setProperties("dead.service", Map.of("ActiveState", "failed", "WantedBy", "indirect.service"));
+        systemd.setProperties("indirect.service", Map.of("ActiveState", "active", "WantedBy", "etcd.service"));
+        systemd.setProperties("backup.service", Map.of("ActiveState", "activating", "Type", "oneshot"));
+        systemd.setProperties("looping.service", Map.of("ActiveState", "activating", "Type", "simple"));
+
+        assertEquals(List.of("indirect.service", "looping.service"), unit().runningDependents());
+    }
 }
