@@ -125,6 +125,10 @@ scenario_remote_input_reaches_every_host() {
     assert exits_with 0 on_admin sh -c "echo patched | $restart -- tee /run/input" || return 1
     for name in "${cluster_hosts[@]}"; do assert on_host "$name" grep -qx patched /run/input || return 1; done
 
+    assert exits_with 1 on_admin sh -c "echo false | $restart -- sh" || return 1
+    log "$output"
+    assert output_contains "with its input and --host $sudo_hosts" || return 1
+
     assert exits_with 3 on_admin sh -c "head -c 5M /dev/zero | $restart -- tee /run/input" || return 1
     log "$output"
     for name in "${cluster_hosts[@]}"; do assert on_host "$name" grep -qx patched /run/input || return 1; done

@@ -62,6 +62,11 @@ public final class Interruption implements AutoCloseable {
         shutdownListener = lastAction;
     }
 
+    /** Ends the effect of {@link #exitOnShutdown}. */
+    public void delayShutdown() {
+        shutdownListener = null;
+    }
+
     /** Replaces the action that a signal causes. If one has already arrived, the action runs now, and perhaps twice. */
     public void setListener(Runnable newListener) {
         listener = newListener;

@@ -101,9 +101,11 @@ public final class RebuildScreen implements Operator {
     }
 
     @Override
-    public void onFirstChange() {
-        interruption = ctl.delayExit();
-        interruption.setListener(() -> terminal.printError("Interrupted. Going back once this step has ended."));
+    public void deferSignals() {
+        if (interruption == null) {
+            interruption = ctl.delayExit();
+        }
+        interruption.setListener(() -> terminal.printError("Interrupted. Waiting for this step to end."));
     }
 
     @Override
@@ -235,7 +237,8 @@ public final class RebuildScreen implements Operator {
                 report(
                         ExitCode.FAILED,
                         Notice.of("The " + noun + " is not finished, and members may be stopped.")
-                                .withNext(List.of(stepToContinue(), stepToGoBack())),
+                                .withNext(List.of(stepToContinue(), stepToGoBack()))
+                                .withNext(result.remainingSteps()),
                         obstacles);
             case JOINS_REMAIN ->
                 report(

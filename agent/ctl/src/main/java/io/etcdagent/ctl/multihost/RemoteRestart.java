@@ -53,13 +53,18 @@ final class RemoteRestart {
                 : null;
     }
 
+    /** Returns whether the caller has piped anything in for the hosts of a list. */
+    boolean hasInput() {
+        return input != null && !input.isEmpty();
+    }
+
     /** Refuses if the command on this host would get only a part of the input. */
     private void requireWholeInput(AgentHost host) throws CommandException {
         if (input != null && !input.isRepeatable()) {
             Notice notice = Notice.of("Restart refused. " + host.name() + " was not stopped.")
                     .withDetail("The input cannot be repeated for each host: the limit is "
                             + FileSize.format(RepeatedInput.MAX_BYTES) + ".")
-                    .withNext(NextStep.manual("Copy it to a file on each host, and let the command read that"));
+                    .withNext(NextStep.manual("Provide it on each host instead, as in -- sh -c 'COMMAND <FILE'"));
             throw CommandException.refused(notice, List.of());
         }
     }

@@ -40,6 +40,10 @@ final class RepeatedInput {
         return repeatable;
     }
 
+    synchronized boolean isEmpty() {
+        return length == 0;
+    }
+
     /** Writes the input to the process for as long as that runs, and returns its exit status. */
     int feed(Process process) throws InterruptedException {
         Thread writer = startDaemon("input-writer", () -> writeTo(process.getOutputStream()));

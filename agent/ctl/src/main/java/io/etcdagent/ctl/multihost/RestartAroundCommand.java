@@ -173,10 +173,20 @@ public final class RestartAroundCommand {
         Notice notice = Notice.of(
                         "Ended at " + failed.name() + ", after " + (ctl.hosts().size() - remaining.size()) + " of "
                                 + ctl.hosts().size() + " hosts.")
-                .withNext(NextStep.forCaller(
-                        "To continue once it is healthy",
-                        ctl.commandLine().withHosts(remaining).toString()));
+                .withNext(stepToContinue(remaining));
         NoticeLayout.format(notice, Color.RED).forEach(terminal::printError);
+    }
+
+    private NextStep stepToContinue(List<AgentHost> remaining) {
+        if (remote.hasInput()) {
+            // A pasted command would run without its input.
+            String addresses =
+                    remaining.stream().flatMap(host -> host.address().stream()).collect(Collectors.joining(","));
+            return NextStep.manual("Once it is healthy, repeat the command with its input and --host " + addresses);
+        }
+        return NextStep.forCaller(
+                "To continue once it is healthy",
+                ctl.commandLine().withHosts(remaining).toString());
     }
 
     private ExitCode restart(AgentHost host, NodeHealth node)
@@ -360,6 +370,8 @@ public final class RestartAroundCommand {
         // etcd and the agent would take a variable that begins with ETCD_ for a setting.
         builder.environment().put("MEMBER_NAME", node.memberName());
         builder.environment().put("MEMBER_HOST", node.host());
+        // systemd may kill the command as soon as this process has exited (KillMode=mixed).
+        interruption.delayShutdown();
         try {
             Process process = builder.start();
             // The terminal signals the command too. One that goes on, such as a package manager, is not killed halfway.
@@ -369,6 +381,8 @@ public final class RestartAroundCommand {
             return status == 0 ? Optional.empty() : Optional.of("The command failed with exit status " + status + ".");
         } catch (IOException e) {
             return Optional.of(e.getMessage() + ".");
+        } finally {
+            interruption.exitOnShutdown(this::reportShutdown);
         }
     }
 

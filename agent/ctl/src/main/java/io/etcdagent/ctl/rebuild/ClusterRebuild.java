@@ -91,7 +91,7 @@ public final class ClusterRebuild {
         if (request.dryRun()) {
             return new RebuildResult(Status.WOULD_PROCEED, plan, List.of());
         }
-        operator.onFirstChange();
+        operator.deferSignals();
         if (plan.rebuilt()) {
             operator.onPointOfNoReturn();
             return joinOthers(plan, consent);
@@ -210,6 +210,7 @@ public final class ClusterRebuild {
             operator.onPointOfNoReturn();
             keepShellSteps(source.host(), awaitSuccess(source.host(), commit, "has not completed the new cluster"));
         } catch (HostException e) {
+            operator.deferSignals();
             obstacles.add(e.obstacle());
             return discardPreparation(source).isEmpty()
                     ? startOldMembers(plan, obstacles)
@@ -327,7 +328,8 @@ public final class ClusterRebuild {
         try {
             join = newJoinRequest(plan).withAcceptLoss(consent);
         } catch (HostException e) {
-            return new RebuildResult(Status.JOINS_REMAIN, plan, List.of(e.obstacle()));
+            return new RebuildResult(
+                    Status.JOINS_REMAIN, plan, List.of(e.obstacle()), Optional.empty(), List.copyOf(remainingSteps));
         }
         List<Obstacle> obstacles = new ArrayList<>();
         for (Host host : hostsOf(plan.others())) {

@@ -16,8 +16,8 @@ public interface Operator {
     /** Asks for the names of the members whose data is given up, and returns whether the answer has them all. */
     boolean confirmLoss(List<String> members) throws IOException;
 
-    /** Called before the first change on any host. From then on, a signal must only make {@link #hasCanceled} true. */
-    void onFirstChange();
+    /** Called before the first change, and before going back. From then on, a signal only makes {@link #hasCanceled} true. */
+    void deferSignals();
 
     /** Returns whether the operator wants to go back, as after Ctrl-C. It is asked between the steps. */
     boolean hasCanceled();

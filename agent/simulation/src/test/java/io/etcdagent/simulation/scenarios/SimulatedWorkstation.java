@@ -137,7 +137,7 @@ final class SimulatedWorkstation implements Operator {
     }
 
     @Override
-    public void onFirstChange() {
+    public void deferSignals() {
         delaysExit = true;
     }
 
