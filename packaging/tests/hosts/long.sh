@@ -274,8 +274,8 @@ scenario_recover_resumes_after_host_crash() {
 scenario_rolling_reboot_under_load() {
     local old_boot_ids
     expected_down=("${cluster_hosts[@]}")
-    assert exits_with 2 ctl host1 restart --reboot && assert output_contains 'run as root: install' && assert for_each_host install_reboot_hook &&
-        assert exits_with 0 ctl host1 restart --reboot --if-required && assert output_contains 'no reboot is required' || return 1
+    assert exits_with 2 ctl host1 restart --hook reboot && assert output_contains 'run as root: install' && assert for_each_host install_reboot_hook &&
+        assert exits_with 0 ctl host1 restart --hook reboot-if-required && assert output_contains 'no reboot is required' || return 1
     old_boot_ids=$(boot_ids)
     assert for_each_host install_cluster_key || return 1
     assert exits_with 0 ctl host1 rolling-restart -y --reboot --detach --settle 0 --reason 'new kernel' && assert for_each_host complete_reboot &&

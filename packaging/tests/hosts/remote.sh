@@ -47,7 +47,7 @@ scenario_remote_command_outlasts_early_start() {
     expected_down=(host2)
     assert start_dependents host2 &&
         assert exits_with 0 ctl host2 restart --settle 0 -- sh -c 'systemctl restart requiring && echo ETCD_MAX_TXN_OPS=200 >>/etc/default/etcd' &&
-        assert output_contains 'was started while the command ran' && assert on_host host2 grep -qz MAX_TXN_OPS=200 "/proc/$(main_pid host2 etcd)/environ" &&
+        assert output_contains 'so it was restarted' && assert on_host host2 grep -qz MAX_TXN_OPS=200 "/proc/$(main_pid host2 etcd)/environ" &&
         assert stop_dependents host2
 }
 
@@ -142,8 +142,7 @@ scenario_remote_command_delays_no_shutdown() {
     assert await 60 has_exited "$(cat "$hosts_work/host2/nspawn")" || return 1
     assert complete_reboot host2 || return 1
     log "$(on_host host2 cat /root/restart.out)"
-    assert await 60 agent_responds host2 || return 1
-    assert exits_with 0 ctl host2 start
+    assert await_idle_cluster
 }
 
 scenario_remote_roles_and_addresses() {
@@ -237,7 +236,7 @@ is_logged_out() { ! on_host_quietly "$admin_host" sh -c 'pgrep -x ssh || ls -d /
 # press_ctrl_c_when_running COMMAND_LINE: runs it on a terminal of the admin host.
 press_ctrl_c_when_running() {
     : >"$hosts_work/background.out"
-    { await 90 job_has_printed '^running' && printf '\003' && await 90 job_has_printed 'Ended at'; } |
+    { await 90 job_has_printed '^running' && printf '\003' && await 90 job_has_printed 'hosts are done'; } |
         on_host "$admin_host" env TERM=xterm NO_COLOR=1 script -qec "$1" /dev/null | tee "$hosts_work/background.out"
 }
 

@@ -1032,6 +1032,9 @@ components:
       description: |
         - restart: stop etcd, start it and wait until it has caught up.
         - stop: stop etcd and keep it down until the next start.
+        - stop-for-command: like stop, with the gates of a restart. A boot of the host ends it too.
+        - stop-for-reboot: like stop-for-command, before the caller reboots the host. Refused unless etcd and the agent start at boot.
+          After the boot, the operation gets a second result, in the phase cleanup.
         - start: start etcd after a stop and wait until it has caught up.
         - reboot-lock: allow a reboot by another program. Only /v1/guard starts it; a request for it is invalid.
           No other member is stopped until the host has rebooted
@@ -1047,7 +1050,7 @@ components:
         - leave: remove the local member from the cluster, stop etcd and move its data aside.
         - remove: remove another member, which must be dead, from the cluster.
       type: string
-      x-extensible-enum: [restart, stop, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove]
+      x-extensible-enum: [restart, stop, stop-for-command, stop-for-reboot, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove]
 
     OperationState:
       description: |
@@ -1341,6 +1344,7 @@ components:
         - same-member
         - peer-connectivity
         - no-bound-units
+        - start-at-boot
         - disk-space
         - no-snapshot
         - preflight
@@ -1563,7 +1567,8 @@ components:
           default: false
           description: |
             Skip the restart unless etcd's binary, settings or CA files have changed since it started. The operation
-            fails if that cannot be determined. Valid only for a restart without a hook.
+            fails if that cannot be determined. Valid only for a restart without a hook, and for stop-for-reboot, which is
+            then skipped unless the host requires a reboot.
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously. Defaults to 2. }
         dryRun: { type: boolean, default: false, description: Only check the gates. }
         allowOutage: { type: boolean, default: false, description: Accept an outage of a one- or two-member cluster. }
@@ -1584,6 +1589,7 @@ components:
         backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data. For a stop with `acceptLoss`, the backup that the caller has verified with the dry run of a rebuild." }
         step: { $ref: "#/components/schemas/RebuildStep", description: "For rebuild, the part to run. Defaults to all of it." }
         contents: { $ref: "#/components/schemas/SourceContents", description: "For the step check-join, what the source has reported." }
+        requestId: { type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$", description: "The caller's ID for operations that belong together. A start or a stop-for-reboot continues the stop with the same ID." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
         targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: The etcd release that the hook is to install. It is passed as the hook's argument. }
@@ -1748,6 +1754,7 @@ components:
         targetCluster: { type: string, description: The ID of the cluster that a join has found at its endpoint. }
         skipped: { type: boolean, description: Whether the operation succeeded because it had nothing to do. }
         source: { $ref: "#/components/schemas/SourceView", description: Set by the dry run of a rebuild. }
+        requestId: { type: string, description: The ID that the caller has given to the request. }
         gates:
           type: array
           description: |

@@ -60,6 +60,7 @@ public enum GateId implements WireEnum {
             JOIN,
             REBUILD,
             LEAVE),
+    START_AT_BOOT,
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
     PREFLIGHT(
@@ -152,7 +153,7 @@ public enum GateId implements WireEnum {
     /** Returns the names of the gates that a request of this kind may override. */
     public static List<String> overridableNames(OperationKind kind) {
         return Stream.of(values())
-                .filter(id -> id.overridableIn.contains(kind))
+                .filter(id -> id.overridableIn.contains(kind.beginsRestart() ? RESTART : kind))
                 .map(GateId::wireName)
                 .toList();
     }

@@ -8,6 +8,13 @@ public enum OperationKind implements WireEnum {
     /** Stops etcd and keeps it down, retaining the disruption record until the next start. */
     STOP,
 
+    /** Like {@link #STOP}, while the caller runs a command. A boot ends it too, because that ends the command. */
+    STOP_FOR_COMMAND,
+    /**
+     * Stops etcd so that the caller can reboot the host, and retains the record until the member is healthy after the
+     * boot. Can follow a {@link #STOP_FOR_COMMAND} with the same request ID.
+     */
+    STOP_FOR_REBOOT,
     /** Starts etcd after a stop and waits until it has caught up. */
     START,
 
@@ -38,19 +45,43 @@ public enum OperationKind implements WireEnum {
     /** Removes another member, which must be dead, from the cluster. The local etcd keeps running. */
     REMOVE;
 
-    /** Returns whether the operation stays in effect until etcd is explicitly started. */
-    public boolean needsExplicitStart() {
-        return this == STOP || this == REBOOT_LOCK || this == GUARD;
+    /** Returns whether the agent stops etcd and leaves it down for the caller's work. */
+    public boolean isStop() {
+        return this == STOP || this == STOP_FOR_COMMAND || this == STOP_FOR_REBOOT;
     }
 
-    /** Returns whether etcd may stay down indefinitely after the operation, even across a reboot. */
+    /** Returns whether this is a restart, or the stop with which a caller begins one. These have the same gates. */
+    public boolean beginsRestart() {
+        return this == RESTART || this == STOP_FOR_COMMAND || this == STOP_FOR_REBOOT;
+    }
+
+    /** Returns whether a boot of the host takes the place of the explicit start. */
+    public boolean endsWithBoot() {
+        return this == STOP_FOR_COMMAND || this == STOP_FOR_REBOOT || this == REBOOT_LOCK;
+    }
+
+    /** Returns the kind that the other agents see in etcd. Those of version 0.4.0 reject a kind that they lack. */
+    public OperationKind recordedAs() {
+        return switch (this) {
+            case STOP_FOR_COMMAND -> STOP;
+            case STOP_FOR_REBOOT -> REBOOT_LOCK;
+            default -> this;
+        };
+    }
+
+    /** Returns whether the operation stays in effect until etcd is explicitly started. */
+    public boolean needsExplicitStart() {
+        return isStop() || this == REBOOT_LOCK || this == GUARD;
+    }
+
+    /** Returns whether etcd may stay down indefinitely after the operation. */
     public boolean isMaintenanceStop() {
-        return this == STOP || this == GUARD;
+        return isStop() || this == GUARD;
     }
 
     /** Returns whether the agent itself stops etcd in this operation, rather than permitting another program's job. */
     public boolean stopsEtcd() {
-        return this == RESTART || this == STOP || changesLocalMember();
+        return this == RESTART || isStop() || changesLocalMember();
     }
 
     /** Returns whether the operation never stops etcd. Any downtime during such an operation has another cause. */
@@ -76,7 +107,8 @@ public enum OperationKind implements WireEnum {
     /** Returns the capitalized name for use in messages. */
     public String displayName() {
         return switch (this) {
-            case RESTART -> "Restart";
+            case RESTART, STOP_FOR_COMMAND -> "Restart";
+            case STOP_FOR_REBOOT -> "Reboot";
             case STOP -> "Stop";
             case START -> "Start";
             case REBOOT_LOCK -> "Reboot lock";
@@ -94,7 +126,7 @@ public enum OperationKind implements WireEnum {
     /** Returns the message stating that the operation had no effect. */
     public String noChangeMessage() {
         return switch (this) {
-            case RESTART, STOP, REBOOT_LOCK, GUARD -> "Nothing was stopped.";
+            case RESTART, STOP, STOP_FOR_COMMAND, STOP_FOR_REBOOT, REBOOT_LOCK, GUARD -> "Nothing was stopped.";
             case START, DEFRAGMENT, CLEAR_ALARM, RECOVER, REBUILD, JOIN, LEAVE, REMOVE -> "Nothing was changed.";
         };
     }

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
  * @param reason a one-line reason that is shown to other operators
  * @param hook the name of a hook to run while etcd is down
  * @param ifRequired whether to skip the restart unless etcd's binary, settings or CA files have changed since it
- *     started. Not valid with a hook
+ *     started, or a stop for a reboot unless the host requires one. Not valid with a hook
  * @param settleSeconds how long the start gates must pass continuously. Defaults to 2
  * @param dryRun whether to check the gates without running the operation
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
@@ -29,6 +29,8 @@ import org.jspecify.annotations.Nullable;
  * @param acceptLoss the names of the members whose data the operator gives up. See {@link GateView#loss}
  * @param step the part of a rebuild to run, or null for all of it
  * @param contents for {@link RebuildStep#CHECK_JOIN}, what the source has reported
+ * @param requestId the caller's ID for several operations that carry out one request of an operator. A start or a stop
+ *     for a reboot continues the stop that has the same ID
  */
 @Json
 @RecordBuilder
@@ -50,7 +52,8 @@ public record OperationRequest(
         @Nullable String targetVersion,
         @Nullable List<String> acceptLoss,
         @Nullable RebuildStep step,
-        @Nullable SourceContents contents)
+        @Nullable SourceContents contents,
+        @Nullable String requestId)
         implements OperationRequestBuilder.With {
 
     /** The hook that reboots the host. */
@@ -79,7 +82,7 @@ public record OperationRequest(
     }
 
     /**
-     * Returns a request of another kind with the reason, the settle time, and those overrides that apply to that kind.
+     * Returns a request of another kind with the ID, the reason, the settle time, and the overrides that apply to it.
      */
     public OperationRequest derive(OperationKind otherKind) {
         List<String> applicable = Stream.ofNullable(overrides)
@@ -88,6 +91,7 @@ public record OperationRequest(
                 .toList();
         return of(otherKind)
                 .withReason(reason)
+                .withRequestId(requestId)
                 .withSettleSeconds(settleSeconds)
                 .withOverrides(applicable.isEmpty() ? null : applicable);
     }

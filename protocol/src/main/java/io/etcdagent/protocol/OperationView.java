@@ -7,7 +7,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * An operation on this node.
  *
- * @param phase the current or final phase
+ * @param phase the current or final phase. An operation that {@linkplain OperationKind#endsWithBoot ends with a boot}
+ *     gets a second result after that boot, in the phase {@code cleanup}
  * @param message a one-line status
  * @param requestedBy the caller, as identified by the agent
  * @param gates the gates that failed or were overridden
@@ -16,6 +17,7 @@ import org.jspecify.annotations.Nullable;
  * @param targetCluster for a join, the hexadecimal ID of the cluster at the requested endpoint
  * @param skipped whether the operation succeeded without changes because none were needed
  * @param source for the dry run or the preparation of a rebuild, the data that it would use
+ * @param requestId see {@link OperationRequest#requestId}
  */
 @Json
 public record OperationView(
@@ -35,7 +37,13 @@ public record OperationView(
         @Nullable Notice notice,
         @Nullable String targetCluster,
         boolean skipped,
-        @Nullable SourceView source) {
+        @Nullable SourceView source,
+        @Nullable String requestId) {
+
+    /** Returns whether this is a stop that ends with a boot, and has no second result. A start may have ended it instead. */
+    public boolean awaitsBoot() {
+        return kind.endsWithBoot() && state == OperationState.SUCCEEDED && !skipped && phase != Phase.CLEANUP;
+    }
 
     /**
      * What a client needs to choose the host for a rebuild, and to recognize one that has already happened.

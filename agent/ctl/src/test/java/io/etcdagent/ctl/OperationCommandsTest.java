@@ -140,7 +140,7 @@ final class OperationCommandsTest extends CtlFixture {
 
         assertEquals(
                 new CtlResult(0, "No reboot is required.\n", ""),
-                ctl("restart", "--reboot", "--if-required", "--dry-run"));
+                ctl("restart", "--hook", "reboot-if-required", "--dry-run"));
     }
 
     @Test
@@ -149,7 +149,8 @@ final class OperationCommandsTest extends CtlFixture {
 
         assertEquals(2, assertErrContains("A command must follow --", ctl("restart", "true")));
         assertEquals(2, assertErrContains("Command not found", ctl("restart", "--", "no-such-program")));
-        assertEquals(2, assertErrContains("cannot be used with a command", ctl("restart", "--reboot", "--", "true")));
+        assertEquals(2, assertErrContains("cannot be used with --hook", ctl("restart", "--hook", "a", "--", "true")));
+        assertEquals(2, assertErrContains("Add -y to confirm", ctl("restart", "--reboot")));
         assertEquals(List.of(), agent.requests());
     }
 

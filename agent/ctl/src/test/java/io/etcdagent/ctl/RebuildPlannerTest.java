@@ -143,7 +143,8 @@ class RebuildPlannerTest {
                     null,
                     null,
                     false,
-                    data);
+                    data,
+                    null);
             return new Candidate(new NamedHost(name), health, dryRun, data);
         }
 

@@ -15,6 +15,8 @@ import java.util.List;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests {@code --host}, the TLS options and their environment variables. */
 final class RemoteCtlTest extends CtlFixture {
@@ -176,5 +178,18 @@ final class RemoteCtlTest extends CtlFixture {
         CtlResult result = ctl(line.split(" ", -1));
         assertEquals(2, result.exitCode(), result.err());
         assertTrue(result.err().contains(expectedError), result.err());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"--yes, reboot", "--if-required --dry-run, reboot-if-required"})
+    void reboot_overTls_requestsHook(String options, String hook) throws Exception {
+        try (FakeTlsAgent agent = new FakeTlsAgent(server, ca.certificateFile(), ResponseFixtures.REFUSAL)) {
+            setVariables("127.0.0.1:" + agent.port());
+
+            ctl(("restart --reboot " + options).split(" ", -1));
+
+            String body = agent.requests().get(0).body();
+            assertTrue(body.startsWith("{\"kind\":\"restart\",\"hook\":\"" + hook + "\","), body);
+        }
     }
 }

@@ -50,10 +50,6 @@ final class RequestTest extends CtlFixture {
                                 .withSettleSeconds(2.0)
                                 .withOverrides(List.of("no-alarm"))),
                 arguments("restart --if-required", restart.withIfRequired(true)),
-                arguments("restart --reboot", restart.withHook("reboot")),
-                arguments(
-                        "restart --reboot --if-required --dry-run",
-                        restart.withHook("reboot-if-required").withDryRun(true)),
                 arguments(
                         "stop --dry-run",
                         OperationRequest.of(OperationKind.STOP).withDryRun(true)),

@@ -92,6 +92,7 @@ final class ResponseFixtures {
                 notice,
                 null,
                 false,
+                null,
                 null);
     }
 
@@ -113,6 +114,7 @@ final class ResponseFixtures {
                 null,
                 targetCluster,
                 skipped,
+                null,
                 null);
     }
 

@@ -78,7 +78,7 @@ final class SharedClusterGoldenIT {
         cluster.awaitIdle();
         cluster.comment("Invalid requests.");
         cluster.run(follower, "restart --hook no-such-hook");
-        cluster.run(follower, "restart --reboot");
+        cluster.run(follower, "restart --hook reboot");
         cluster.run(follower, "restart --override no-such-gate --reason test");
         cluster.run(follower, "restart --override others-healthy --reason test");
         cluster.run(follower, "defragment --dry-run");

@@ -247,6 +247,7 @@ public final class Agent implements AutoCloseable {
                 () -> runPreflight(latestView()),
                 () -> pendingRestart.check(cluster.health().runningUnit()),
                 new SetupChecks(host.unit(), identity, platform.network().newHttpClient(host.tls(), time::nanos)),
+                identity,
                 host.identity().spelling(),
                 cluster::latestView,
                 time);

@@ -49,7 +49,7 @@ final class MaintenanceStopIT {
         String stopId = agent.runToSuccess(OperationKind.STOP).id();
         assertEquals(Optional.empty(), agent.etcd());
         restartAgent();
-        agent.awaitPendingWork("has been stopped for maintenance");
+        agent.awaitPendingWork("was stopped for maintenance");
         assertEquals(Optional.empty(), agent.etcd());
 
         DisruptionView record = peer.client().lock().disruption();
@@ -61,7 +61,7 @@ final class MaintenanceStopIT {
         OperationView refusal = peer.awaitResult(peer.submit(OperationKind.RESTART));
         assertEquals(OperationState.REFUSED, refusal.state());
         assertTrue(
-                refusal.gates().stream().anyMatch(gate -> gate.evidence().contains("is stopped for maintenance")),
+                refusal.gates().stream().anyMatch(gate -> gate.evidence().contains("is under maintenance")),
                 refusal.gates()::toString);
         assertRefused(() -> agent.submit(OperationKind.RESTART), "etcd-agentctl start");
         assertRefused(() -> unlock(agent, "other-id", true), "not to other-id");

@@ -111,6 +111,7 @@ class AgentClientTest {
                 null,
                 null,
                 false,
+                null,
                 null);
     }
 

@@ -74,7 +74,8 @@ public final class AgentHost {
         return aliases.contains(alias);
     }
 
-    static String joinAddresses(Collection<AgentHost> hosts) {
+    /** Returns the value of {@code --host} that selects these hosts. */
+    public static String joinAddresses(Collection<AgentHost> hosts) {
         return hosts.stream().flatMap(host -> host.address.stream()).collect(Collectors.joining(","));
     }
 }

@@ -15,6 +15,9 @@ import org.jspecify.annotations.Nullable;
  */
 public final class Interruption implements AutoCloseable {
 
+    /** A process that a signal has ended exits with this status plus the number of the signal. */
+    public static final int SIGNAL_BASE = 128;
+
     private static final long SHUTDOWN_POLL_SECONDS = 2;
 
     private final CountDownLatch requested = new CountDownLatch(1);
@@ -23,14 +26,16 @@ public final class Interruption implements AutoCloseable {
 
     private volatile Runnable listener = () -> {};
     private volatile @Nullable Runnable shutdownListener;
+    private volatile boolean delaysShutdown;
+    private volatile boolean delaysExit = true;
 
     private void delayExit() {
         requested.countDown();
         listener.run();
         try {
-            while (!closed.await(SHUTDOWN_POLL_SECONDS, TimeUnit.SECONDS)) {
+            while (delaysExit && !closed.await(SHUTDOWN_POLL_SECONDS, TimeUnit.SECONDS)) {
                 Runnable lastAction = shutdownListener;
-                if (lastAction != null && isHostShuttingDown()) {
+                if (lastAction != null && !delaysShutdown && isHostShuttingDown()) {
                     lastAction.run();
                     return;
                 }
@@ -40,14 +45,21 @@ public final class Interruption implements AutoCloseable {
         }
     }
 
-    /** Asks systemd; see is-system-running in systemctl(1). */
-    private static boolean isHostShuttingDown() throws InterruptedException {
+    /**
+     * Asks systemd (is-system-running in systemctl(1)) and logind, which holds a shutdown back while a program has a delay
+     * lock (PreparingForShutdown in org.freedesktop.login1(5)).
+     */
+    public static boolean isHostShuttingDown() throws InterruptedException {
+        return prints("PreparingForShutdown=yes", "loginctl", "show-session", "--property=PreparingForShutdown")
+                || prints("stopping", "systemctl", "is-system-running");
+    }
+
+    private static boolean prints(String line, String... command) throws InterruptedException {
         try {
-            Process process = new ProcessBuilder("systemctl", "is-system-running")
-                    .redirectError(Redirect.DISCARD)
-                    .start();
+            Process process =
+                    new ProcessBuilder(command).redirectError(Redirect.DISCARD).start();
             try (BufferedReader output = process.inputReader(StandardCharsets.UTF_8)) {
-                return process.waitFor(SHUTDOWN_POLL_SECONDS, TimeUnit.SECONDS) && "stopping".equals(output.readLine());
+                return process.waitFor(SHUTDOWN_POLL_SECONDS, TimeUnit.SECONDS) && line.equals(output.readLine());
             } finally {
                 process.destroy();
             }
@@ -62,9 +74,14 @@ public final class Interruption implements AutoCloseable {
         shutdownListener = lastAction;
     }
 
-    /** Ends the effect of {@link #exitOnShutdown}. */
-    public void delayShutdown() {
-        shutdownListener = null;
+    /** Suspends or resumes the delay. A signal must end a prompt at once. */
+    public void setDelaysExit(boolean delays) {
+        delaysExit = delays;
+    }
+
+    /** Suspends or resumes the effect of {@link #exitOnShutdown}. */
+    public void setDelaysShutdown(boolean delays) {
+        delaysShutdown = delays;
     }
 
     /** Replaces the action that a signal causes. If one has already arrived, the action runs now, and perhaps twice. */

@@ -14,6 +14,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -186,9 +187,15 @@ public final class OperationRunner {
         if (!ctl.isJson()) {
             terminal.print("  Requested at " + operation.startedAt() + " by " + operation.requestedBy());
         }
-        printResult(newFollower(operation)
+        OperationView result = newFollower(operation)
                 .follow(new EventPrinter(/* brief= */ false))
-                .operation());
+                .operation();
+        // The events end with the first result, which a boot may have replaced.
+        printResult(
+                operation.kind().endsWithBoot()
+                                && Set.of(Phase.VERIFY, Phase.CLEANUP).contains(operation.phase())
+                        ? operation
+                        : result);
     }
 
     /** Runs an operation without printing anything. */
@@ -197,14 +204,17 @@ public final class OperationRunner {
         return awaitQuietly(submit(request));
     }
 
-    OperationView awaitQuietly(OperationView operation) throws AgentException, CommandException, InterruptedException {
+    /** Returns the final state of an operation without printing anything. */
+    public OperationView awaitQuietly(OperationView operation)
+            throws AgentException, CommandException, InterruptedException {
         return operation.state() == OperationState.RUNNING
                 ? newFollower(operation).follow(event -> {}).operation()
                 : operation;
     }
 
     /** Prints the progress of an operation that is a step of a procedure, and returns its final state. */
-    public OperationView follow(OperationView operation) throws AgentException, CommandException, InterruptedException {
+    private OperationView follow(OperationView operation)
+            throws AgentException, CommandException, InterruptedException {
         printTitle(operation);
         return newFollower(operation)
                 .follow(new EventPrinter(/* brief= */ true))
@@ -258,14 +268,20 @@ public final class OperationRunner {
                     throw ctl.translate(e, host);
                 }
                 if (first) {
-                    terminal.printError((e instanceof AgentProblemException problem
-                                    ? problem.problem().detail()
-                                    : e.getMessage() + ".")
-                            + " Waiting for the agent.");
+                    terminal.printError(describeDelay(e) + " Waiting for the agent.");
                 }
                 Thread.sleep(backoff.next(e).toMillis());
             }
         }
+    }
+
+    private static String describeDelay(AgentException e) {
+        if (e instanceof AgentProblemException problem) {
+            return problem.kind() == AgentProblemException.Kind.CONFLICT
+                    ? "Other work is under way."
+                    : problem.problem().detail();
+        }
+        return e.getMessage() + ".";
     }
 
     private static boolean isWorthRetrying(AgentException e, boolean first, boolean patient) {

@@ -136,8 +136,7 @@ public final class RequestOptions {
         @Option(
                 names = "--reboot",
                 description =
-                        "Reboot the host while etcd is stopped, instead of running a --hook. Must be enabled by root"
-                                + " (see REBOOTS in etcd-agent(8))")
+                        "Reboot the host while etcd is stopped. For a rollout or over TLS, root must have enabled that (see REBOOTS in etcd-agent(8))")
         private boolean reboot;
 
         @Option(
@@ -145,6 +144,14 @@ public final class RequestOptions {
                 description = "Skip a member unless etcd's binary, settings or CA files have changed since it started."
                         + " With --reboot: skip a host unless it requires a reboot")
         private boolean ifRequired;
+
+        public boolean isReboot() {
+            return reboot;
+        }
+
+        public boolean isIfRequired() {
+            return ifRequired;
+        }
 
         /** Returns the name of the hook, or null for a plain restart. */
         public @Nullable String name() throws CommandException {

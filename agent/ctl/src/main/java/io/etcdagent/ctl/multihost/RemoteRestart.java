@@ -5,8 +5,9 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Interruption;
-import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.ctl.restart.Agent;
+import io.etcdagent.ctl.restart.ClusterRestart;
+import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -15,6 +16,8 @@ import io.etcdagent.protocol.client.SshTransport;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -23,10 +26,10 @@ import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Runs the local form of {@code restart -- COMMAND} on another host, through SSH. The process there stops and starts
+ * Runs the local form of {@code restart} on another host, through SSH. The process there stops and starts
  * etcd, so the start does not depend on the connection or on this machine.
  */
-final class RemoteRestart {
+final class RemoteRestart implements ClusterRestart.Login {
 
     private static final Duration CHECK_TIMEOUT = Duration.ofMinutes(2);
     private static final int MAX_ERROR_BYTES = 2048;
@@ -34,28 +37,53 @@ final class RemoteRestart {
     /** The exit status of ssh for its own errors (ssh(1)). */
     private static final int SSH_ERROR = 255;
 
-    /** A process that a signal has ended exits with this status plus the number of the signal. */
-    private static final int SIGNAL_BASE = 128;
+    /** The exit status after SIGINT. */
+    private static final int INTERRUPTED = Interruption.SIGNAL_BASE + 2;
 
     private final EtcdAgentCtl ctl;
-    private final OperationRequest restart;
-    private final List<String> command;
+    private final RestartTask task;
+    private final List<ConnectedAgent> agents;
+    private final Interruption interruption;
 
     /** The input for each host, or null if the processes can inherit it. */
     private final @Nullable RepeatedInput input;
 
-    RemoteRestart(EtcdAgentCtl ctl, OperationRequest restart, List<String> command) throws CommandException {
+    RemoteRestart(EtcdAgentCtl ctl, RestartTask task, List<ConnectedAgent> agents, Interruption interruption) {
         this.ctl = ctl;
-        this.restart = restart;
-        this.command = command;
-        this.input = ctl.hosts().size() > 1
+        this.task = task;
+        this.agents = agents;
+        this.interruption = interruption;
+        this.input = agents.size() > 1 && !task.command().isEmpty()
                 ? ctl.terminal().pipedInput().map(RepeatedInput::startReading).orElse(null)
                 : null;
     }
 
-    /** Returns whether the caller has piped anything in for the hosts of a list. */
-    boolean hasInput() {
-        return input != null && !input.isEmpty();
+    private AgentHost hostOf(Agent agent) {
+        return agents.get(agents.indexOf(agent)).host();
+    }
+
+    @Override
+    public boolean isOwnHost(Agent agent) {
+        try {
+            return Files.readString(Path.of("/proc/sys/kernel/hostname"))
+                    .strip()
+                    .equals(agent.node().host());
+        } catch (IOException ignored) {
+            // A workstation need not run Linux.
+            return false;
+        }
+    }
+
+    NextStep stepToContinue(List<Agent> remaining) {
+        List<AgentHost> hosts = remaining.stream().map(this::hostOf).toList();
+        if (input != null && !input.isEmpty()) {
+            // A pasted command would run without its input.
+            return NextStep.manual("Once all are healthy, repeat the command with its input and --host "
+                    + AgentHost.joinAddresses(hosts));
+        }
+        return NextStep.forCaller(
+                "To continue once all are healthy",
+                ctl.commandLine().withHosts(hosts).toString());
     }
 
     /** Refuses if the command on this host would get only a part of the input. */
@@ -69,8 +97,16 @@ final class RemoteRestart {
         }
     }
 
-    /** Refuses unless the host has the command and lets the caller run the local form. Its gates may still fail. */
-    void check(AgentHost host) throws CommandException, IOException, InterruptedException {
+    /** Refuses unless each host has the command and lets the caller run the local form. Its gates may still fail. */
+    void checkHosts() throws CommandException, IOException, InterruptedException {
+        for (ConnectedAgent agent : agents) {
+            if (agent.host().ssh().isPresent() && !interruption.isRequested()) {
+                check(agent.host());
+            }
+        }
+    }
+
+    private void check(AgentHost host) throws CommandException, IOException, InterruptedException {
         Process process = ssh(host)
                 .ctlProcess(arguments(/* dryRun= */ true), /* withTerminal= */ false)
                 .redirectOutput(Redirect.DISCARD)
@@ -89,7 +125,9 @@ final class RemoteRestart {
         }
         String errors = new String(process.getErrorStream().readNBytes(MAX_ERROR_BYTES), StandardCharsets.UTF_8);
         refusal = refusal.withDetails(errors.lines().limit(1).toList());
-        if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
+        if (status == ExitCode.USAGE.code() && task.reboot()) {
+            refusal = refusal.withDetail("--reboot needs etcd-agent 0.5.0 there, and root or sudo without a password.");
+        } else if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
             refusal = refusal.withDetail("Log in as root, or as a user who may run 'sudo etcd-agentctl restart'.");
         }
         throw CommandException.refused(refusal, List.of());
@@ -98,9 +136,11 @@ final class RemoteRestart {
     /**
      * Runs the restart with this process's input and output. It has no timeout, because the caller's command has none.
      */
-    ExitCode run(AgentHost host, Interruption interruption) throws CommandException, IOException, InterruptedException {
+    @Override
+    public ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException {
+        AgentHost host = hostOf(agent);
         requireWholeInput(host);
-        ctl.terminal().printError(Color.BOLD.apply("On " + host.name() + ":"));
+
         // With a terminal, the command can prompt, and Ctrl-C goes to that host instead of this process.
         boolean withTerminal = ctl.terminal().interactive() && ctl.terminal().tty();
         Process process = ssh(host)
@@ -111,14 +151,14 @@ final class RemoteRestart {
         interruption.setListener(() -> ctl.terminal()
                 .printError("Interrupted. " + host.name() + " goes on, but no further member will be stopped."));
         int status = input == null ? process.waitFor() : input.feed(process);
+        interruption.setListener(() -> {});
         if (status == ExitCode.OK.code()) {
             return ExitCode.OK;
         }
-        if (status == SSH_ERROR || (interruption.isRequested() && status > SIGNAL_BASE)) {
-            Notice notice = Notice.of("Result unknown: the connection to " + host.name() + " has ended.")
-                    .withDetail("That host starts etcd by itself once the command has ended.")
-                    .withNext(NextStep.here("To check its progress", Show.PROGRESS));
-            throw new CommandException(ExitCode.UNREACHABLE, ctl.steps(host).apply(notice));
+        // A shutdown sends SIGTERM or SIGHUP. With a terminal, SIGINT is the operator's, and that host has dealt with
+        // it.
+        if (status > Interruption.SIGNAL_BASE && (status != INTERRUPTED || interruption.isRequested())) {
+            return ExitCode.UNREACHABLE;
         }
         ctl.terminal().printError("That output is from " + host.name() + ". Run its steps there, if it has any.");
         return status == ExitCode.REFUSED.code() ? ExitCode.REFUSED : ExitCode.FAILED;
@@ -129,7 +169,14 @@ final class RemoteRestart {
     }
 
     private List<String> arguments(boolean dryRun) {
+        OperationRequest restart = task.options();
         List<String> arguments = new ArrayList<>(List.of("restart"));
+        if (task.reboot()) {
+            arguments.addAll(List.of("--reboot", "--yes", "--request-id=" + restart.requestId()));
+        }
+        if (restart.ifRequired()) {
+            arguments.add("--if-required");
+        }
         if (dryRun) {
             arguments.add("--dry-run");
         }
@@ -149,7 +196,7 @@ final class RemoteRestart {
             arguments.add("--override=" + gate);
         }
         arguments.add("--");
-        arguments.addAll(command);
+        arguments.addAll(task.command());
         return arguments;
     }
 }

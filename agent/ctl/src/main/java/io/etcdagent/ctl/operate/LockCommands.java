@@ -16,7 +16,6 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.LockView.HolderView;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
@@ -158,17 +157,14 @@ public final class LockCommands {
     }
 
     /**
-     * Formats a disruption record. The record is written before etcd is stopped and removed after etcd is running
-     * again, so only a completed stop implies that the member is down.
+     * Formats a disruption record, which says what was intended, but not whether etcd runs.
      */
     public static List<String> formatDisruption(DisruptionView disruption) {
         String state = switch (disruption.kind()) {
-            case STOP ->
-                disruption.phase() == Phase.STOPPED ? "is stopped for maintenance" : "is being stopped for maintenance";
-            case GUARD -> "is under maintenance";
+            case STOP, STOP_FOR_COMMAND, GUARD -> "is under maintenance";
             case RESTART -> "is being restarted";
             case START -> "is being started";
-            case REBOOT_LOCK -> "holds the reboot lock";
+            case REBOOT_LOCK, STOP_FOR_REBOOT -> "holds the reboot lock";
             case RECOVER, REBUILD -> "is being replaced";
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not respond";
             case JOIN -> "is joining the cluster";

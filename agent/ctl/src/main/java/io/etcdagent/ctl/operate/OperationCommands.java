@@ -9,7 +9,9 @@ import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.RebuildScreen;
-import io.etcdagent.ctl.multihost.RestartAroundCommand;
+import io.etcdagent.ctl.multihost.RestartScreen;
+import io.etcdagent.ctl.restart.RestartTask;
+import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -22,7 +24,9 @@ import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.UUID;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -81,28 +85,32 @@ public final class OperationCommands {
     @Command(
             name = "restart",
             description = {
-                "Restart the local member, with any command in between",
+                "Restart the member, with a command or a reboot in between",
                 "Waits for the restart lock, checks the gates, transfers leadership, restarts"
                         + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
                         + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
                 "With -- COMMAND, waits for its turn, stops the member, runs COMMAND on its host, and starts the member."
                         + " etcd is also started if COMMAND fails or is interrupted; the exit status is then not 0. COMMAND gets the variables"
-                        + " MEMBER_NAME and MEMBER_HOST. With ssh:// hosts in --host, goes through them, leader last, and ends at the first failure."
+                        + " MEMBER_NAME and MEMBER_HOST. With ssh:// hosts in --host, goes through them, leader last, and ends at the first failure.",
+                "With --reboot, asks for confirmation, and reboots each host unless its COMMAND has failed. That needs root or sudo there. The next host waits until the member is healthy after the boot."
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
                 "  etcd-agentctl restart --reason 'new settings'",
                 "  etcd-agentctl restart --if-required",
                 "  etcd-agentctl restart -- apt-get -y upgrade",
-                "  etcd-agentctl --host ssh://etcd-1,ssh://etcd-2,ssh://etcd-3 restart -- sync",
-                "  etcd-agentctl restart --hook patch-host --reason 'security updates'",
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 restart --reboot -- ./patch",
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
     public static final class RestartCommand extends StoppingCommand {
 
         @Mixin
-        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
+        private final RequestOptions.YesOption yes = new RequestOptions.YesOption();
+
+        /** Set by the client that has logged in to this host, so that it can find the result after the boot. */
+        @Option(names = "--request-id", hidden = true)
+        private @Nullable String requestId;
 
         @Mixin
         private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
@@ -128,16 +136,38 @@ public final class OperationCommands {
                 throw CommandException.usage(
                         "Unexpected argument: '" + command.get(0) + "'. A command must follow --.");
             }
-            if (command.isEmpty()) {
-                if (ctl.hosts().size() > 1) {
-                    throw CommandException.usage("With several hosts, add -- COMMAND, or use rolling-restart.");
-                }
-                return new OperationRunner(ctl).run(request);
+            boolean reboot = hook.isReboot();
+            boolean confirmed = !reboot || yes.isSet() || request.dryRun();
+            if (!confirmed) {
+                ctl.requireInteractive();
             }
-            if (request.hook() != null || request.ifRequired()) {
-                throw CommandException.usage("--hook, --reboot and --if-required cannot be used with a command.");
+            boolean overTls = ctl.hosts().stream()
+                    .anyMatch(host -> host.address().isPresent() && host.ssh().isEmpty());
+            if (command.isEmpty() && (!reboot || overTls)) {
+                return runInAgent(ctl, request, confirmed);
             }
-            return new RestartAroundCommand(ctl, request, command).run();
+            if (!reboot && (request.hook() != null || request.ifRequired())) {
+                throw CommandException.usage(
+                        "A command cannot be used with --hook, or with --if-required unless there is --reboot.");
+            }
+            OperationRequest options = request.withHook(null)
+                    .withIfRequired(hook.isIfRequired())
+                    .withRequestId(Objects.requireNonNullElse(
+                            requestId, UUID.randomUUID().toString()));
+            return new RestartScreen(ctl, new RestartTask(options, command, reboot)).run(confirmed);
+        }
+
+        /** Runs the restart as one operation. A caller over TLS has no login on the host, so its reboot needs the hook. */
+        private ExitCode runInAgent(EtcdAgentCtl ctl, OperationRequest request, boolean confirmed)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            if (ctl.hosts().size() > 1) {
+                throw CommandException.usage("With several hosts, add -- COMMAND, or use rolling-restart.");
+            }
+            OperationRunner runner = new OperationRunner(ctl);
+            return confirmed
+                    ? runner.run(request)
+                    : runner.runWithPrompt(
+                            request, plan -> Text.rebootQuestion(List.of(plan.memberName()), hook.isIfRequired()));
         }
     }
 

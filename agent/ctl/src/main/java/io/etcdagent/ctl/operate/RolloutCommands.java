@@ -64,7 +64,7 @@ public final class RolloutCommands {
                 "  etcd-agentctl rolling-restart --dry-run",
                 "  etcd-agentctl rolling-restart --reason 'new settings'",
                 "  etcd-agentctl rolling-restart --if-required --yes",
-                "  etcd-agentctl rolling-restart --hook patch-host --reason 'security updates'",
+                "  etcd-agentctl rolling-restart --hook NAME --reason 'security updates'",
                 "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
             })
     public static final class RollingRestartCommand implements ClusterCommand {

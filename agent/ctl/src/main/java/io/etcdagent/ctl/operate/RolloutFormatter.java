@@ -221,10 +221,7 @@ public final class RolloutFormatter {
         List<String> names = plan.membersInState(RolloutMemberState.PENDING).stream()
                 .map(member -> formatShortName(plan, member))
                 .toList();
-        String hosts = names.size() == 1
-                ? "the host of " + names.get(0)
-                : "the hosts of " + String.join(", ", names) + ", one at a time";
-        return "Reboot " + hosts + (OperationRequest.REBOOT.equals(plan.hook()) ? "?" : ", if required?");
+        return Text.rebootQuestion(names, !OperationRequest.REBOOT.equals(plan.hook()));
     }
 
     /** Formats the result of a watched rollout. */

@@ -3,6 +3,7 @@ package io.etcdagent.ctl.terminal;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -40,5 +41,13 @@ public final class Text {
         } catch (DateTimeException e) {
             return Optional.empty();
         }
+    }
+
+    /** Returns the question before the hosts of these members are rebooted, in this order. */
+    public static String rebootQuestion(List<String> members, boolean ifRequired) {
+        String hosts = members.size() == 1
+                ? "the host of " + members.get(0)
+                : "the hosts of " + String.join(", ", members) + ", one at a time";
+        return "Reboot " + hosts + (ifRequired ? ", if required?" : "?");
     }
 }

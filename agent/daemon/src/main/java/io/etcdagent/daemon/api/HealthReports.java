@@ -7,9 +7,11 @@ import io.etcdagent.daemon.decision.diagnosis.Recommendation;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
@@ -96,7 +98,7 @@ public record HealthReports(
                 .report(
                         observation,
                         new AdditionalReasons(
-                                disruptionReason(cached, staleAfter)
+                                disruptionReason(cached, view, staleAfter)
                                         .map(message -> Reason.problem(ReasonKind.MAINTENANCE, message)
                                                 .about(record.stream()
                                                         .map(stored -> stored.disruption()
@@ -270,12 +272,13 @@ public record HealthReports(
      * Returns the reason if the cluster is degraded because of a disruption record. A record blocks all other restarts,
      * so the cluster is reported as degraded even if every member is healthy.
      */
-    static Optional<String> disruptionReason(CachedDisruption cached, Duration staleAfter) {
+    static Optional<String> disruptionReason(CachedDisruption cached, ClusterView view, Duration staleAfter) {
         CachedDisruption.State state = cached.state();
         String age = Durations.format(cached.age().truncatedTo(ChronoUnit.SECONDS));
         Notice notice;
         if (state instanceof CachedDisruption.State.Present present) {
-            notice = describe(present.stored().disruption());
+            Disruption disruption = present.stored().disruption();
+            notice = disruption.isCompletedStop() ? describeStop(disruption, view) : describe(disruption);
         } else if (state instanceof CachedDisruption.State.Unsupported unsupported) {
             notice = Notice.of("A member may be down for maintenance.").withDetail(unsupported.reason());
         } else if (cached.failure().isEmpty() || cached.age().compareTo(staleAfter) <= 0) {
@@ -296,6 +299,21 @@ public record HealthReports(
         return Optional.of(notice.text());
     }
 
+    /** Says what has become of a member that was stopped. The record says only what was intended. */
+    private static Notice describeStop(Disruption stop, ClusterView view) {
+        Optional<Member> member = view.find(MemberId.parse(stop.memberId()));
+        String state = " is stopped for maintenance";
+        if (member.filter(found -> view.liveness(found) == Liveness.ALIVE).isPresent()) {
+            state = " runs again, but is still marked for maintenance";
+        } else if (member.stream()
+                .flatMap(found -> view.findingsAbout(found).stream())
+                .anyMatch(finding -> finding.is(Symptom.Category.FAULT))) {
+            state = " is still marked for maintenance";
+        }
+        return Notice.of(stop.memberName() + state + " (since " + stop.since()
+                + (stop.reason().isEmpty() ? "" : ", reason: " + stop.reason()) + ").");
+    }
+
     private static Notice describe(Disruption disruption) {
         Notice notice = Notice.of(disruption.describe() + ".")
                 .withDetail("Other restarts are blocked until the member is healthy again.");
@@ -305,8 +323,8 @@ public record HealthReports(
     private static String describeActivity(OperationKind kind) {
         return switch (kind) {
             case RESTART -> "A restart is in progress.";
-            case STOP, START, GUARD -> "A stop or start is in progress.";
-            case REBOOT_LOCK -> "The agent is waiting for the host to reboot.";
+            case STOP, STOP_FOR_COMMAND, START, GUARD -> "A stop or start is in progress.";
+            case REBOOT_LOCK, STOP_FOR_REBOOT -> "A reboot was requested.";
             case RECOVER, REBUILD -> "The member is being replaced.";
             case CLEAR_ALARM -> "The NOSPACE alarm is being cleared.";
             case DEFRAGMENT -> "A defragmentation is in progress or being verified.";

@@ -53,7 +53,13 @@ final class RequestParser {
                 "The kind reboot-lock is no longer supported. Request a restart with the hook \"reboot\", or enable etcd-agent-guard.service.");
         checkReason(operation.reason());
         checkHook(operation.hook());
-        checkIfRequired(operation.ifRequired(), operation.kind() == OperationKind.RESTART, operation.hook());
+        require(
+                operation.requestId() == null || FieldRules.isId(operation.requestId()),
+                "\"requestId\" must be a short word of letters, digits and hyphens.");
+        checkIfRequired(
+                operation.ifRequired(),
+                operation.kind() == OperationKind.RESTART || operation.kind() == OperationKind.STOP_FOR_REBOOT,
+                operation.hook());
         checkTargetVersion(operation.targetVersion(), operation.hook());
         checkSettleSeconds(operation.settleSeconds());
         // Whether the named gates can be overridden is checked later.

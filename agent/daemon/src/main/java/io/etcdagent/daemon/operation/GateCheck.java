@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.BoundUnitsGate;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.GateInput;
@@ -87,14 +88,54 @@ public final class GateCheck {
 
     /** Evaluates the stop gates. The recheck skips the slow preflight, which runs again before the start. */
     List<GateView> checkStop(GateStage stage) {
-        GateInput input = collect(stage);
+        List<GateView> gates = checkCluster(stage, collect(stage));
+        if (!stage.recordWritten()) {
+            gates.addAll(checkHost(stage));
+        }
+        return gates;
+    }
+
+    /** Evaluates the gates of another stop of a member that still has its record, which takes the place of the lock. */
+    List<GateView> checkRepeatedStop(GateStage stage, LocalNode node) {
+        List<GateView> gates = checkCluster(stage, collect(stage, (cluster, disruption) -> node.owns(disruption)));
+        gates.removeIf(gate -> gate.is(GateId.LOCK_AVAILABLE));
+        return gates;
+    }
+
+    private static List<GateView> checkCluster(GateStage stage, GateInput input) {
         List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));
         gates.add(PeerConnectivityGate.check(input.cluster(), stage.overrides()));
-        if (stage.request().kind() == OperationKind.RESTART && !stage.recordWritten()) {
+        return gates;
+    }
+
+    /** Evaluates the stop gates that depend only on this host, and so need no quorum. */
+    List<GateView> checkHost(GateStage stage) {
+        OperationKind kind = stage.request().kind();
+        List<GateView> gates = new ArrayList<>();
+        if (kind.beginsRestart()) {
             gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides(), localEtcd.spelling()));
+        }
+        if (kind == OperationKind.STOP_FOR_REBOOT) {
+            gates.add(checkBoot());
         }
         checkBoundUnits(stage).ifPresent(gates::add);
         return gates;
+    }
+
+    /** Passes if etcd and the agent start at boot. The rescue timer does not survive it, and only the agent ends the record. */
+    private GateView checkBoot() {
+        try {
+            return localEtcd
+                    .unit()
+                    .findBootObstacle()
+                    .map(obstacle -> GateView.fail(
+                            GateId.START_AT_BOOT,
+                            obstacle.summary(),
+                            obstacle.next().get(0)))
+                    .orElseGet(() -> GateView.pass(GateId.START_AT_BOOT, "etcd and the agent start at boot."));
+        } catch (UnitException e) {
+            return GateView.fail(GateId.START_AT_BOOT, "Cannot tell what starts at boot: " + e.getMessage() + ".");
+        }
     }
 
     /**

@@ -241,6 +241,15 @@ public final class MemberLifecycle {
                             .optional());
             return OperationResult.unfinished(notice).withGates(failedGates);
         }
+        if (failedGates.isEmpty() && !start.hasAttemptedStart()) {
+            // Another program has started etcd, so the data may have been moved from under it.
+            failedGates = checkDataInPlace();
+            if (!failedGates.isEmpty() && run.checkpoint().hasWorkHook()) {
+                return OperationResult.unfinished(
+                                Notice.of(label + " runs, but is not healthy.").withDetails(priorFailures))
+                        .withGates(failedGates);
+            }
+        }
         if (failedGates.isEmpty()) {
             failedGates = Gate.failed(
                     List.of(checkPeers(GateId.findAll(run.checkpoint().overrides()))));
@@ -260,6 +269,16 @@ public final class MemberLifecycle {
             result = OperationResult.of(OperationState.FAILED, notice.withDetails(priorFailures));
         }
         return finish(run, result);
+    }
+
+    /**
+     * Returns a failed gate if the running etcd would lose its writes with a restart. Work that has caused this keeps its
+     * record, because the same work may be waiting for its turn on the other hosts.
+     */
+    public List<GateView> checkDataInPlace() {
+        return localEtcd.runPreflight().findMissingData().stream()
+                .map(finding -> GateView.fail(GateId.PREFLIGHT, finding.message(), NextStep.findCause()))
+                .toList();
     }
 
     private GateView checkPeers(Set<GateId> overrides) throws InterruptedException {

@@ -86,7 +86,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 null,
                 null,
                 false,
-                null);
+                null,
+                checkpoint.requestId());
         publish();
     }
 
@@ -194,6 +195,11 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         update(view.phase(), result);
     }
 
+    /** Publishes the result of crash recovery, which may have reached a later phase. */
+    public void complete(Phase phase, OperationResult result) {
+        update(phase, result);
+    }
+
     private void updateProgress(Phase phase, String message, List<GateView> gates) {
         update(phase, OperationResult.of(OperationState.RUNNING, message).withGates(gates));
     }
@@ -221,7 +227,8 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 running ? null : status.notice(),
                 targetCluster,
                 status.skipped(),
-                source);
+                source,
+                view.requestId());
         publish();
     }
 

@@ -337,7 +337,8 @@ public final class OperationRun {
                 readUnitState().invocationId().orElse(null));
     }
 
-    private UnitState readUnitState() throws OperationAbortedException {
+    /** Returns the state of the unit, and aborts the operation if that is unreadable. */
+    public UnitState readUnitState() throws OperationAbortedException {
         try {
             return unit.state();
         } catch (UnitException e) {
@@ -352,15 +353,19 @@ public final class OperationRun {
 
     /** Like {@link #recordBaseline}, for a start. The preceding stop may have recorded a higher commit index. */
     public void inheritBaseline(ClusterView cluster) {
+        findUnfinishedPredecessor().ifPresent(stop -> checkpoint = checkpoint.withBaseline(stop.baselineOrNone()));
+        recordBaseline(cluster);
+    }
+
+    /** Returns the unfinished operation in this cluster whose checkpoint this one is about to replace. */
+    public Optional<OperationCheckpoint> findUnfinishedPredecessor() {
         try {
-            OperationCheckpoint stop = store.read().orElse(null);
-            if (stop != null && stop.isRunning() && stop.clusterId().equals(checkpoint.clusterId())) {
-                checkpoint = checkpoint.withBaseline(stop.baselineOrNone());
-            }
+            return store.read()
+                    .filter(stored -> stored.isRunning() && stored.clusterId().equals(checkpoint.clusterId()));
         } catch (OperationStoreException e) {
             log.warn("{}", e.getMessage());
+            return Optional.empty();
         }
-        recordBaseline(cluster);
     }
 
     /** Ends the operation with etcd down, because starting it is unsafe. The disruption record is kept. */
@@ -392,7 +397,7 @@ public final class OperationRun {
     Disruption disruption() {
         return new Disruption(
                 id(),
-                checkpoint.kind(),
+                checkpoint.kind().recordedAs(),
                 node.cluster().hex(),
                 node.member().hex(),
                 node.memberName(),

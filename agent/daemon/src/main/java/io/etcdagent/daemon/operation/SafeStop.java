@@ -26,6 +26,8 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.List;
@@ -59,12 +61,17 @@ public final class SafeStop {
     private static final Duration INITIAL_GATE_POLL_INTERVAL = Duration.ofMillis(30);
 
     private static final Duration GATE_POLL_INTERVAL = Duration.ofMillis(250);
+
+    /** How long a repeated stop waits for its gates, which may fail briefly after the start that made it necessary. */
+    private static final Duration REPEATED_GATE_TIMEOUT = Duration.ofSeconds(15);
+
     private static final Duration LEADER_POLL_INTERVAL = Duration.ofMillis(20);
     private static final Duration TRANSFER_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(1);
 
     private final OperationRun run;
     private final Function<GateStage, List<GateView>> gates;
+    private final GateCheck gateCheck;
     private final RestartLock lock;
     private final LocalEtcd localEtcd;
     private final MemberLifecycle lifecycle;
@@ -85,6 +92,7 @@ public final class SafeStop {
     SafeStop(OperationRun run, OperationServices services, Function<GateStage, List<GateView>> gates) {
         this.run = run;
         this.gates = gates;
+        this.gateCheck = services.gates();
         this.lock = services.coordination().lock();
         this.localEtcd = services.localEtcd();
         this.lifecycle = services.lifecycle();
@@ -190,6 +198,10 @@ public final class SafeStop {
      */
     public void transferLeadership() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.MOVE_LEADER, "checking whether leadership must be transferred");
+        moveLeader();
+    }
+
+    private void moveLeader() throws OperationAbortedException, InterruptedException {
         ClusterView cluster = observer.observeCluster();
         run.recordBaseline(cluster);
         LocalNode node = run.node();
@@ -310,7 +322,12 @@ public final class SafeStop {
     /** Evaluates all gates again, after the disruption record was written. */
     public void recheck() throws OperationAbortedException {
         checkDeadline = run.time().after(MAX_CHECK_AGE);
-        List<GateView> failedGates = Gate.failed(gates.apply(new GateStage(run.request(), run, claim(), true)));
+        requirePassed(gates.apply(new GateStage(run.request(), run, claim(), true)));
+    }
+
+    /** Refuses if a gate has failed, and takes the leadership back if the other voters have suffered from its transfer. */
+    private void requirePassed(List<GateView> results) throws OperationAbortedException {
+        List<GateView> failedGates = Gate.failed(results);
         if (transfer != null
                 && failedGates.stream()
                         .anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) || gate.is(GateId.QUORUM_AFTER_STOP))) {
@@ -333,6 +350,10 @@ public final class SafeStop {
         if (claim().isLost()) {
             throw OperationAbortedException.failed("The restart lock may have expired.");
         }
+        commitUnlessPaused();
+    }
+
+    private void commitUnlessPaused() throws OperationAbortedException {
         if (isExpired(checkDeadline) || isExpired(stopDeadline)) {
             throw OperationAbortedException.failed(
                     "The gate check is out of date because this host was paused. Retry the operation.");
@@ -383,6 +404,53 @@ public final class SafeStop {
             run.timerRenewal().arm();
         }
         return failure;
+    }
+
+    /**
+     * Makes sure that etcd is down in a maintenance during which another program may have started it. The member must
+     * still have its record. Writes neither that nor the checkpoint, so a crash or a refusal leaves the maintenance as it was.
+     *
+     * @param request selects the gates. For a restart, the rescue timer is armed too
+     * @throws OperationAbortedException if a gate fails, or etcd goes on running. A stop job may then still be queued
+     */
+    public void stopAgain(OperationRequest request) throws OperationAbortedException, InterruptedException {
+        transfer = null;
+        requirePassed(gateCheck.checkHost(new GateStage(request, run, null, false)));
+        if (request.allowOutage()
+                && run.readUnitState().isDown()
+                && observer.observeCluster().servingVoters().isEmpty()) {
+            // This is the outage that the operator has accepted, in which no other gate can pass.
+            return;
+        }
+        GateStage stage = new GateStage(request, run, null, true);
+        requirePassed(run.poller(GATE_POLL_INTERVAL)
+                .poll(
+                        run.time().after(REPEATED_GATE_TIMEOUT),
+                        () -> gateCheck.checkRepeatedStop(stage, run.node()),
+                        latest -> Gate.failed(latest).isEmpty() || run.isCanceled()));
+        moveLeader();
+        if (request.kind() == OperationKind.RESTART) {
+            stopDeadline = run.time().after(MAX_STOP_DELAY);
+            run.timerRenewal().arm();
+            requireRescueTimer();
+        }
+        Optional<String> invocationId = run.readUnitState().invocationId();
+        checkDeadline = run.time().after(MAX_CHECK_AGE);
+        requirePassed(gateCheck.checkRepeatedStop(stage, run.node()));
+        commitUnlessPaused();
+        try {
+            stopEtcdOrAbort();
+        } catch (OperationAbortedException e) {
+            // Whatever has started etcd before may do so again at once, which no longer matters.
+            UnitState state = run.readUnitState();
+            if (state.hasEnded() || state.invocationId().equals(invocationId)) {
+                throw e;
+            }
+        } finally {
+            if (isExpired(stopDeadline)) {
+                run.timerRenewal().arm();
+            }
+        }
     }
 
     /** Stops etcd before the point of no return, for an operation that has to see its final data. */

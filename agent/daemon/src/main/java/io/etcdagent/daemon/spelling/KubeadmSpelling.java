@@ -64,7 +64,7 @@ public record KubeadmSpelling(String host) implements Spelling {
             return switch (operate.request().kind()) {
                 case RECOVER, JOIN, LEAVE -> Optional.of(Runbook.KUBEADM_REPLACEMENT);
                 case REBUILD -> Optional.of(Runbook.KUBEADM_RESTORE);
-                case START, STOP, RESTART, GUARD, REBOOT_LOCK ->
+                case START, STOP, STOP_FOR_COMMAND, STOP_FOR_REBOOT, RESTART, GUARD, REBOOT_LOCK ->
                     operate.request().dryRun() || place.equals(Place.HOST_LIST)
                             ? Optional.of(Runbook.KUBEADM)
                             : Optional.empty();

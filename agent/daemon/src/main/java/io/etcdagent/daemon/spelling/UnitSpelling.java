@@ -5,6 +5,7 @@ import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Etcdctl;
 import io.etcdagent.protocol.Action.SearchLog;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
@@ -72,5 +73,15 @@ public record UnitSpelling(String unit) implements Spelling {
             case SETTINGS -> "systemctl cat " + name;
             case CPU_LIMIT -> "systemctl show -p CPUQuotaPerSecUSec " + name;
         };
+    }
+
+    /** Returns the command that makes a unit start at boot, given its UnitFileState. A static unit has no [Install] section. */
+    public static Shell enableAtBoot(String unit, String fileState) {
+        String verb = switch (fileState) {
+            case "masked" -> "unmask";
+            case "static" -> "add-wants multi-user.target";
+            default -> "enable";
+        };
+        return new Shell("systemctl " + verb + " " + ShellWords.quote(unit));
     }
 }

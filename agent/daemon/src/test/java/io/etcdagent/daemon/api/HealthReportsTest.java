@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.Action.Operate;
@@ -26,7 +27,9 @@ class HealthReportsTest {
 
     private static Optional<String> reason(State state, Duration age, String... failure) {
         return HealthReports.disruptionReason(
-                new CachedDisruption(state, age, Stream.of(failure).findFirst()), STALE_AFTER);
+                new CachedDisruption(state, age, Stream.of(failure).findFirst()),
+                ClusterView.builder().build(),
+                STALE_AFTER);
     }
 
     private static void assertReason(String expected, State state, Duration age, String... failure) {
@@ -53,7 +56,7 @@ class HealthReportsTest {
     @Test
     void disruptionReason_recordPresent_namesCause() {
         assertReason(
-                "node2 (c029) on host2 is stopped for maintenance" + DETAILS.stripTrailing(),
+                "node2 (c029) on host2 is under maintenance" + DETAILS.stripTrailing(),
                 present(OperationKind.STOP),
                 Duration.ZERO);
         assertReason(
@@ -69,7 +72,7 @@ class HealthReportsTest {
     @Test
     void disruptionReason_readFailed_reportsAge() {
         assertReason(
-                "node2 (c029) on host2 is stopped for maintenance" + DETAILS
+                "node2 (c029) on host2 is under maintenance" + DETAILS
                         + "Read timed out. The disruption record was last read 90 s ago.",
                 present(OperationKind.STOP),
                 Duration.ofSeconds(90),

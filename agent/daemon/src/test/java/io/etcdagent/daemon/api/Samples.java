@@ -161,6 +161,7 @@ public final class Samples {
                 null,
                 null,
                 false,
+                null,
                 null);
     }
 

@@ -36,6 +36,7 @@ public final class SimulatedHooks implements Hooks {
     private Optional<String> targetVersion = Optional.empty();
     private Optional<Installation> installation = Optional.empty();
     private int installationCount;
+    private Duration extraInstallTime = Duration.ZERO;
 
     SimulatedHooks(Scheduler scheduler, SimulatedRebootHook rebootHook, Consumer<EtcdVersion> installer) {
         this.scheduler = scheduler;
@@ -45,6 +46,10 @@ public final class SimulatedHooks implements Hooks {
 
     public void setBehavior(Behavior newBehavior) {
         behavior = newBehavior;
+    }
+
+    public void prolongInstallations(Duration extra) {
+        extraInstallTime = extra;
     }
 
     /** Returns how many times the install hook was started. */
@@ -71,7 +76,8 @@ public final class SimulatedHooks implements Hooks {
         EtcdVersion target = targetVersion.flatMap(EtcdVersion::parse).orElseThrow();
         Installation started = new Installation();
         installation = Optional.of(started);
-        scheduler.schedule(scheduler.randomLogDuration(MAX_INSTALL_TIME), () -> started.finish(target));
+        scheduler.schedule(
+                scheduler.randomLogDuration(MAX_INSTALL_TIME).plus(extraInstallTime), () -> started.finish(target));
         return started;
     }
 

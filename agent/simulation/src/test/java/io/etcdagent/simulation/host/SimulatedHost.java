@@ -104,6 +104,7 @@ public final class SimulatedHost {
     /** The members whose data a fault has deleted or rolled back. */
     private final Set<MemberId> rolledBackMembers = new HashSet<>();
 
+    private final List<SimulatedTime> userProcesses = new ArrayList<>();
     private int pendingRequests;
 
     private boolean losesCheckpointOnReboot;
@@ -358,6 +359,13 @@ public final class SimulatedHost {
 
     // Power
 
+    /** Creates a process other than the agent, which ends when the power is cut. */
+    public SimulatedTime newUserProcess() {
+        SimulatedTime created = scheduler.newProcess("user on " + name);
+        userProcesses.add(created);
+        return created;
+    }
+
     /** Cuts the power. The host drops all packets until {@link #powerOn} is called. */
     public void powerOff() {
         cutPower();
@@ -370,6 +378,8 @@ public final class SimulatedHost {
             scheduler.record(name + " is powered off");
             poweredOn = false;
             rebootHook.nextBoot();
+            userProcesses.forEach(SimulatedTime::kill);
+            userProcesses.clear();
             killAgent();
             unit.powerOff();
             etcd.setPoweredOff(name, true);

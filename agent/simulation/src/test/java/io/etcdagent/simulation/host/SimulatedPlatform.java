@@ -155,7 +155,8 @@ public final class SimulatedPlatform extends Platform {
                 Optional.empty(),
                 false,
                 List.of(),
-                List.of());
+                List.of(),
+                /* process= */ Optional.empty());
     }
 
     @Override

@@ -12,6 +12,8 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.simulation.etcd.EtcdData;
 import io.etcdagent.simulation.etcd.EtcdExit;
 import io.etcdagent.simulation.etcd.EtcdNode;
@@ -499,6 +501,13 @@ public final class SimulatedUnit implements EtcdUnit {
     @Override
     public boolean mayStartAtBoot() {
         return enabled;
+    }
+
+    @Override
+    public Optional<Notice> findBootObstacle() {
+        return enabled
+                ? Optional.empty()
+                : Optional.of(Notice.of("etcd is disabled.").withNext(NextStep.manual("Enable it")));
     }
 
     @Override

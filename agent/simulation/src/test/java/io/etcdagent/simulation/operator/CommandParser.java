@@ -70,7 +70,7 @@ public final class CommandParser {
                 new Command.AcceptRollback(new AcceptRollbackRequest(option("--reason"), acceptLoss()));
             case "restart" ->
                 operation(request(OperationKind.RESTART)
-                        .withHook(flag("--reboot") ? OperationRequest.REBOOT : null)
+                        .withHook(option("--hook"))
                         .withIfRequired(flag("--if-required")));
             case "stop" -> operation(request(OperationKind.STOP));
             case "start" -> operation(request(OperationKind.START));

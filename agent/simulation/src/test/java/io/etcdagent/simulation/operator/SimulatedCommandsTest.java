@@ -43,7 +43,7 @@ class SimulatedCommandsTest extends CtlFixture {
     @ParameterizedTest
     @ValueSource(
             strings = {
-                "restart --reboot --allow-outage",
+                "restart --hook reboot --allow-outage",
                 "stop --dry-run",
                 "start",
                 "defragment",

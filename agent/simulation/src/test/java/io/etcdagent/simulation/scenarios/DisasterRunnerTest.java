@@ -71,7 +71,7 @@ class DisasterRunnerTest {
         Statistics statistics = DisasterSchedule.newStatistics();
         int gaps = DisasterSchedule.findCoverageGaps(statistics).size();
 
-        for (OperationKind kind : OperationKind.values()) {
+        for (OperationKind kind : DisasterSchedule.OPERATION_KINDS) {
             statistics.record(kind.wireName(), Outcome.REFUSED);
             assertEquals(gaps--, DisasterSchedule.findCoverageGaps(statistics).size());
             statistics.record(kind.wireName(), Outcome.SUCCEEDED);

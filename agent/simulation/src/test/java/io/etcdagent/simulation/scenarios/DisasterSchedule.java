@@ -39,6 +39,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.EnumSet;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -55,6 +56,10 @@ import java.util.stream.Stream;
  * step.
  */
 final class DisasterSchedule {
+
+    /** The operations that need no procedure of the client. {@link MaintenanceSimulationTest} runs the other two. */
+    static final List<OperationKind> OPERATION_KINDS = List.copyOf(
+            EnumSet.complementOf(EnumSet.of(OperationKind.STOP_FOR_COMMAND, OperationKind.STOP_FOR_REBOOT)));
 
     private static final List<Integer> CLUSTER_SIZES = List.of(1, 2, 3, 3, 3, 3, 5);
     private static final List<Fault> WEIGHTED_FAULTS = Stream.of(Fault.values())
@@ -148,7 +153,7 @@ final class DisasterSchedule {
     /** Returns the names of all operations and rollouts in the statistics. */
     static Stream<String> operationNames() {
         return Stream.concat(
-                Stream.of(OperationKind.values()).map(OperationKind::wireName),
+                OPERATION_KINDS.stream().map(OperationKind::wireName),
                 Stream.of(RolloutKind.values()).map(DisasterSchedule::name));
     }
 
@@ -179,7 +184,7 @@ final class DisasterSchedule {
     }
 
     private void runUndisturbed(String operation) {
-        Stream.of(OperationKind.values())
+        OPERATION_KINDS.stream()
                 .filter(kind -> kind.wireName().equals(operation))
                 .forEach(kind -> startOperation(randomHost(), kind));
         Stream.of(RolloutKind.values())
@@ -300,7 +305,7 @@ final class DisasterSchedule {
             case 1 -> randomVictim().cancel();
             case 2 -> runAsync(host, "etcd-agentctl backup now");
             case 3 -> runAsync(host, "etcd-agentctl unlock");
-            case 4 -> runAsync(host, "etcd-agentctl restart --reboot");
+            case 4 -> runAsync(host, "etcd-agentctl restart --hook reboot");
             case 5 -> {
                 if (random.nextBoolean()) {
                     host.changeSettings(settings -> settings.withQuota(LARGER_QUOTA_BYTES));
@@ -308,11 +313,11 @@ final class DisasterSchedule {
                 runAsync(host, "etcd-agentctl restart --if-required");
             }
             case 9 -> changePeerUrl(host);
-            default -> startOperation(host, pick(List.of(OperationKind.values())));
+            default -> startOperation(host, pick(OPERATION_KINDS));
         }
         if (random.nextInt(4) == 0) {
             statistics.record("two operations at once");
-            startOperation(randomHost(), pick(List.of(OperationKind.values())));
+            startOperation(randomHost(), pick(OPERATION_KINDS));
         }
     }
 
@@ -324,6 +329,8 @@ final class DisasterSchedule {
         String consent = random.nextInt(4) == 0 ? " --accept-loss " + other.name() : "";
         switch (kind) {
             case RESTART, STOP, START, DEFRAGMENT, LEAVE -> runAsync(host, "etcd-agentctl " + kind.wireName());
+            case STOP_FOR_COMMAND, STOP_FOR_REBOOT ->
+                throw new IllegalArgumentException("needs the client of MaintenanceSimulationTest");
             case REBOOT_LOCK -> terminals.start("reboot lock", () -> takeRebootLock(host));
             case GUARD -> {
                 Job job = pick(List.of(Job.values()));

@@ -234,7 +234,8 @@ final class SimulatedWorkstation implements Operator {
                             null,
                             null,
                             false,
-                            source)
+                            source,
+                            null)
                     : view;
         }
 

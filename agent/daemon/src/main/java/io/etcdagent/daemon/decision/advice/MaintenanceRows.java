@@ -29,6 +29,13 @@ final class MaintenanceRows extends Rows {
         Disruption record = otherRecord().orElseThrow();
         Optional<Member> member =
                 state.otherMembers().stream().filter(record::isFor).findFirst();
+        if (record.isCompletedStop()
+                && member.filter(other -> target.isHealthy(other) && !target.hasLostItsFiles(other))
+                        .isPresent()) {
+            return Plan.of(
+                    RepairAction.START,
+                    Steps.START.withPurpose("Once the work is done").on(record.host()));
+        }
         Plan plan = Plan.of(
                 RepairAction.DIAGNOSE,
                 Step.FIND_CAUSE.withPurpose("To see how to end the maintenance").on(record.host()));

@@ -45,8 +45,17 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
             ClusterView view = observation.cluster();
             return view.localMember().filter(view::isHealthy).isEmpty()
                     && (view.quorum() == Quorum.SERVING || (view.localMember().isPresent() && !isRunning()))
-                    && (intent == Intent.NONE || intent == Intent.KEEP_RUNNING)
+                    && (intent == Intent.NONE || intent == Intent.KEEP_RUNNING || wasStartedInMaintenance())
                     && !(isRunning() && view.localFault().isPresent());
+        }
+
+        /** While etcd stays stopped, its disk is left alone, because the operator may be working on it. */
+        private boolean wasStartedInMaintenance() {
+            return intent == Intent.KEEP_STOPPED
+                    && observation
+                            .unit()
+                            .filter(unit -> unit.activeState() != UnitState.ActiveState.INACTIVE)
+                            .isPresent();
         }
 
         private boolean isRunning() {

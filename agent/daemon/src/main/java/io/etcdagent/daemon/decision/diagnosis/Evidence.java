@@ -523,7 +523,7 @@ record Evidence(
 
     ConditionResult stoppedForMaintenance() {
         return lastOperation
-                .filter(LastOperation::isKeepingMemberDown)
+                .filter(operation -> operation.explains(observation.unit()))
                 .map(operation -> ConditionResult.met("The operation ID is " + operation.operationId() + "."))
                 .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
     }

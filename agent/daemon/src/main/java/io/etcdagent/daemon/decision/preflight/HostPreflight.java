@@ -26,6 +26,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Shell;
@@ -196,6 +197,9 @@ public final class HostPreflight implements Preflight {
     private List<PreflightFinding> checkData(Optional<NextStart> nextStart, ClusterView cluster) {
         List<PreflightFinding> findings = new ArrayList<>();
         nextStart.ifPresent(definition -> findings.addAll(dataCheck.check(definition, cluster)));
+        if (findings.stream().noneMatch(PreflightFinding::blocksStart)) {
+            nextStart.flatMap(this::checkOpenFiles).ifPresent(findings::add);
+        }
         // The definition may be an old one.
         boolean running = nextStart.flatMap(NextStart::runningSettings).isPresent()
                 && cluster.localId().flatMap(cluster::status).isPresent();
@@ -203,6 +207,19 @@ public final class HostPreflight implements Preflight {
             findings.addAll(rollbackCheck.check(dataCheck.findFiles(nextStart.map(NextStart::settings)), cluster));
         }
         return findings;
+    }
+
+    private Optional<PreflightFinding> checkOpenFiles(NextStart nextStart) {
+        // A wrapper is expected to give etcd the same paths again.
+        EtcdSettings settings = nextStart.isComplete()
+                ? nextStart.settings()
+                : nextStart.runningSettings().orElse(nextStart.settings());
+        Path wal = settings.walDirectory().value();
+        Path database = MemberFiles.databaseFile(settings.dataDirectory().value());
+        return nextStart
+                .process()
+                .filter(process -> Files.isDirectory(wal) && !isHidden(database))
+                .flatMap(process -> new OpenFilesCheck(time).check(process, wal, database));
     }
 
     /**

@@ -1,7 +1,11 @@
 package io.etcdagent.daemon.decision.preflight;
 
+import io.etcdagent.daemon.decision.assessment.LocalIdentity;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -11,6 +15,7 @@ import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -41,6 +46,9 @@ public final class PreflightMonitor implements AutoCloseable {
     /** The time between checks during a critical finding, which marks the node as degraded until it clears. */
     private static final Duration CRITICAL_CHECK_INTERVAL = Duration.ofSeconds(2);
 
+    /** How often to look whether etcd's files have been replaced, which takes two system calls. */
+    private static final Duration FILE_POLL_INTERVAL = Duration.ofSeconds(15);
+
     /** How many requests may wait, which bounds their memory while a check hangs. */
     private static final int MAX_PENDING_REFRESHES = 100;
 
@@ -48,6 +56,7 @@ public final class PreflightMonitor implements AutoCloseable {
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final SetupChecks setup;
+    private final LocalIdentity identity;
     private final Spelling spelling;
     private final Supplier<ClusterView> cluster;
     private final Time time;
@@ -66,19 +75,25 @@ public final class PreflightMonitor implements AutoCloseable {
     /** The last invocation that could not connect to its peers. Confined to the health check thread. */
     private String isolatedInvocationId = "";
 
+    // Confined to the loop thread.
     private boolean firstPoll = true;
+    private Deadline nextCheck;
+    private List<Object> checkedFiles = List.of();
 
     public PreflightMonitor(
             Runnable rememberVolumes,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             SetupChecks setup,
+            LocalIdentity identity,
             Spelling spelling,
             Supplier<ClusterView> cluster,
             Time time) {
         this.rememberVolumes = rememberVolumes;
         this.pendingRestart = pendingRestart;
         this.setup = setup;
+        this.identity = identity;
+        this.nextCheck = time.after(Duration.ZERO);
         this.spelling = spelling;
         this.preflight = preflight;
         this.cluster = cluster;
@@ -92,6 +107,29 @@ public final class PreflightMonitor implements AutoCloseable {
 
     private Duration poll() {
         List<Time.Signal> requests = pendingRefreshes.getAndSet(List.of());
+        List<Object> files = identifyDataFiles();
+        if (!requests.isEmpty() || nextCheck.isExpired() || !files.equals(checkedFiles)) {
+            checkedFiles = files;
+            nextCheck = time.after(check(requests));
+        }
+        return nextCheck.remainingAtMost(FILE_POLL_INTERVAL);
+    }
+
+    /** Returns a value that changes if the database or a WAL segment is deleted or replaced, but not with each write. */
+    private List<Object> identifyDataFiles() {
+        return identity.settings()
+                .map(LocalMember::settings)
+                .map(settings -> List.<Object>of(
+                        Fingerprint.of(settings.walDirectory().value()),
+                        Fingerprint.of(MemberFiles.databaseFile(
+                                        settings.dataDirectory().value()))
+                                .attributes()
+                                .getOrDefault("ino", 0)))
+                .orElse(List.of());
+    }
+
+    /** Returns the time until the next check. */
+    private Duration check(List<Time.Signal> requests) {
         // Not delayed, because a reboot often follows the move to a new volume.
         rememberVolumes.run();
         boolean skip = firstPoll && requests.isEmpty();
@@ -189,9 +227,7 @@ public final class PreflightMonitor implements AutoCloseable {
         List<PreflightFinding> blockers = report.restartBlockers();
         // A member that serves from deleted files appears healthy, but its acknowledged writes are not durable.
         boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
-                && blockers.stream()
-                        .anyMatch(finding -> finding.kind() == PreflightFinding.Kind.NO_DATA
-                                || finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED);
+                && report.findMissingData().isPresent();
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         List<PreflightFinding> problems =
                 blockers.isEmpty() ? report.unreadableSettings().stream().toList() : blockers;

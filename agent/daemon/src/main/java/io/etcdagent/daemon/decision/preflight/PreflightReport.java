@@ -83,6 +83,13 @@ public record PreflightReport(
                 || has(Kind.HOST_COMMAND_UNUSABLE);
     }
 
+    /** Returns the finding that the data is not in its place. An etcd that runs nevertheless loses its writes when it stops. */
+    public Optional<PreflightFinding> findMissingData() {
+        return findings.stream()
+                .filter(finding -> finding.kind() == Kind.NO_DATA || finding.kind() == Kind.VOLUME_NOT_MOUNTED)
+                .findFirst();
+    }
+
     /** Returns the finding about the first settings file that the agent cannot read. */
     public Optional<PreflightFinding> unreadableSettings() {
         return findings.stream()

@@ -58,6 +58,11 @@ public final class DisruptionRecord {
             return kind.isMaintenanceStop() && PhaseRules.needsExplicitStart(kind, phase);
         }
 
+        /** Returns whether the agent has completed a stop for maintenance. Another program may have started etcd since. */
+        public boolean isCompletedStop() {
+            return kind == OperationKind.STOP && phase == Phase.STOPPED;
+        }
+
         /** Returns whether this is a defragmentation, which never stops etcd. */
         public boolean isDefragmentation() {
             return kind == OperationKind.DEFRAGMENT;
@@ -95,9 +100,8 @@ public final class DisruptionRecord {
             if (kind == OperationKind.REBOOT_LOCK) {
                 return "holds the reboot lock";
             }
-            return kind == OperationKind.STOP && isKeepingMemberDown()
-                    ? "is stopped for maintenance"
-                    : "is under maintenance";
+            // The record cannot tell whether etcd is still down.
+            return "is under maintenance";
         }
     }
 

@@ -147,7 +147,8 @@ public final class EtcdDiscovery {
                 reading.gaps().stream()
                         .filter(gap -> !gap.fatal())
                         .map(Gap::problem)
-                        .toList());
+                        .toList(),
+                reading.runningSettings().map(running -> proc.resolve(Long.toString(service.mainPid()))));
     }
 
     /**

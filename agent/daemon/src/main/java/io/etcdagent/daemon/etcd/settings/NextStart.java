@@ -21,6 +21,7 @@ import java.util.Optional;
  * @param reloadNeeded whether the unit's files have changed since systemd loaded them
  * @param errors the problems that will prevent the start, such as a missing environment file
  * @param unreadableFiles the settings files that etcd will get, but that the agent may not read or that do not exist yet
+ * @param process the directory of the running etcd in proc(5), if it is the main process of a unit
  */
 public record NextStart(
         String unit,
@@ -32,7 +33,8 @@ public record NextStart(
         Optional<String> user,
         boolean reloadNeeded,
         List<ConfigProblem> errors,
-        List<ConfigProblem> unreadableFiles) {
+        List<ConfigProblem> unreadableFiles,
+        Optional<Path> process) {
 
     /**
      * The files that define how etcd starts.

@@ -138,7 +138,8 @@ final class PodDiscovery {
                 Optional.empty(),
                 false,
                 errors,
-                List.of());
+                List.of(),
+                /* process= */ Optional.empty());
     }
 
     /** Returns the command of the etcd that root runs, which shows whether the kubelet has applied the manifest. */

@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.systemd.Journalctl;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 
 /** Controls the local etcd service. Unless noted, each method queries the service manager, with its own timeout. */
 public interface EtcdUnit {
@@ -85,6 +87,11 @@ public interface EtcdUnit {
     /** Returns false if nothing starts the unit at boot. The answer is reused until the units have changed. */
     default boolean mayStartAtBoot() throws UnitException {
         return true;
+    }
+
+    /** Returns why etcd or the agent would not start at boot, with the step that changes it. */
+    default Optional<Notice> findBootObstacle() throws UnitException {
+        throw new UnitException("etcd is not a systemd unit");
     }
 
     /** Returns whether a job for the unit is queued or running, such as a stop that waits for another unit. */

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
 import io.etcdagent.daemon.host.systemd.Hooks.RunningHook;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.systemd.Journalctl;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
@@ -114,14 +114,13 @@ public final class SystemdHooks implements Hooks {
         String loadState;
         try {
             loadState = systemctl.show(unit(name), List.of("LoadState")).getOrDefault("LoadState", "unknown");
-            if (isReboot && etcdUnit.isPresent() && !isEnabled(etcdUnit.get())) {
-                // The rescue timer does not survive a reboot.
-                return Optional.of(
-                        etcdUnit.get() + " is not enabled, so only the agent would start it after the reboot."
-                                + " Run 'systemctl enable "
-                                + ShellWords.quote(etcdUnit.get().value()) + "'");
+            Optional<Notice> obstacle = isReboot && etcdUnit.isPresent()
+                    ? new BootCheck(systemctl).findObstacle(etcdUnit.get())
+                    : Optional.empty();
+            if (obstacle.isPresent()) {
+                return obstacle.map(Notice::text);
             }
-        } catch (SystemdException e) {
+        } catch (SystemdException | UnitException e) {
             return Optional.of("Cannot determine whether systemd can run the hook: " + e.getMessage());
         }
         return switch (loadState) {
@@ -133,10 +132,6 @@ public final class SystemdHooks implements Hooks {
                 Optional.of("systemd cannot load " + unit(name) + " (" + loadState + "). See 'systemctl status "
                         + unit(name) + "'");
         };
-    }
-
-    private boolean isEnabled(UnitName unit) throws SystemdException {
-        return "enabled".equals(systemctl.show(unit, List.of("UnitFileState")).get("UnitFileState"));
     }
 
     @Override

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.WireEnum;
 import io.etcdagent.systemd.Journalctl;
@@ -20,7 +21,6 @@ import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
 import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -67,10 +67,6 @@ public final class SystemdUnit implements EtcdUnit {
     /** The values of UnitFileState that {@code systemctl enable} changes to "enabled" (systemctl(1), is-enabled). */
     private static final Set<String> DISABLED_STATES =
             Set.of("disabled", "enabled-runtime", "linked", "linked-runtime");
-
-    /** The properties that list the units which start a unit. Older versions of systemd lack some of them. */
-    private static final List<String> STARTED_BY =
-            List.of("WantedBy", "RequiredBy", "BoundBy", "UpheldBy", "TriggeredBy");
 
     /** The properties that list the units which depend on a unit (systemd.unit(5)). */
     private static final List<String> DEPENDENTS =
@@ -175,36 +171,14 @@ public final class SystemdUnit implements EtcdUnit {
                 .map(Fingerprint::of)
                 .toList();
         if (!enablement.inputs().equals(inputs)) {
-            enablement = new Enablement(inputs, mayStartAtBoot(unit.value(), new HashSet<>()));
+            enablement = new Enablement(inputs, new BootCheck(systemctl).mayStart(unit));
         }
         return enablement.mayStartAtBoot();
     }
 
-    /**
-     * Returns false if the unit and all that would start it are disabled. Unlike {@link #isDisabled}, it assumes that a
-     * program which has enabled a unit at runtime does so at every boot.
-     */
-    private boolean mayStartAtBoot(String name, Set<String> visited) throws UnitException {
-        UnitName candidate = parseName(name).orElse(null);
-        if (candidate == null) {
-            // A device, for example, which needs no enabling.
-            return true;
-        }
-        ServiceProperties properties = ServiceProperties.read(
-                systemctl,
-                candidate,
-                Stream.concat(Stream.of("UnitFileState"), STARTED_BY.stream()).toList());
-        if (!Set.of("disabled", "linked").contains(properties.get("UnitFileState"))) {
-            return true;
-        }
-        for (String property : STARTED_BY) {
-            for (String starter : splitNames(properties.values().getOrDefault(property, ""))) {
-                if (visited.add(starter) && mayStartAtBoot(starter, visited)) {
-                    return true;
-                }
-            }
-        }
-        return false;
+    @Override
+    public Optional<Notice> findBootObstacle() throws UnitException {
+        return new BootCheck(systemctl).findObstacle(unit);
     }
 
     @Override
@@ -223,7 +197,7 @@ public final class SystemdUnit implements EtcdUnit {
     /** {@inheritDoc} Omits the agent's own units, and jobs that end by themselves (Type=oneshot). */
     @Override
     public List<String> runningDependents() throws UnitException {
-        List<String> query = Stream.concat(Stream.of("ActiveState", "Type"), DEPENDENTS.stream())
+        List<String> query = Stream.concat(Stream.of("ActiveState", "Type", "Job"), DEPENDENTS.stream())
                 .toList();
         List<UnitName> services = new ArrayList<>(List.of(unit));
         List<String> running = new ArrayList<>();
@@ -231,8 +205,10 @@ public final class SystemdUnit implements EtcdUnit {
             UnitName service = services.get(index);
             ServiceProperties properties = ServiceProperties.read(systemctl, service, query);
             String state = properties.get("ActiveState");
-            boolean job = state.equals("activating") && properties.get("Type").equals("oneshot");
-            if (!service.equals(unit) && !STOPPED_STATES.contains(state) && !job) {
+            // Right after a boot, a service may still be waiting for its turn.
+            boolean starting = state.equals("activating") || (state.equals("inactive") && properties.hasJob());
+            boolean runs = starting ? !properties.get("Type").equals("oneshot") : !STOPPED_STATES.contains(state);
+            if (!service.equals(unit) && runs) {
                 running.add(service.value());
             }
             services.addAll(dependentServices(properties)
@@ -251,7 +227,7 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     /** Returns empty for a unit that the agent does not query. */
-    private static Optional<UnitName> parseName(String name) {
+    static Optional<UnitName> parseName(String name) {
         try {
             return Optional.of(new UnitName(name));
         } catch (IllegalArgumentException e) {
@@ -260,21 +236,17 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     /** Splits a list of units. systemctl quotes a name that has a backslash, and doubles the backslash. */
-    private static List<String> splitNames(String list) {
+    static List<String> splitNames(String list) {
         return Stream.of(list.replace("\"", "").replace("\\\\", "\\").split(" ", -1))
                 .filter(name -> !name.isEmpty())
                 .toList();
     }
 
     private boolean mayBeRunning(String name) throws UnitException {
-        try {
-            String state = ServiceProperties.read(systemctl, new UnitName(name), List.of("ActiveState"))
-                    .get("ActiveState");
-            return !STOPPED_STATES.contains(state);
-        } catch (IllegalArgumentException ignored) {
-            // A type of unit that the agent does not query, such as a swap area.
-            return true;
-        }
+        Optional<UnitName> other = parseName(name);
+        return other.isEmpty()
+                || !STOPPED_STATES.contains(ServiceProperties.read(systemctl, other.get(), List.of("ActiveState"))
+                        .get("ActiveState"));
     }
 
     @Override

@@ -438,6 +438,13 @@ public record ClusterView(
         };
     }
 
+    /** Returns whether the member's agent says that etcd writes to deleted or replaced files. That can be forged. */
+    public boolean hasLostItsFiles(Member member) {
+        return findings.stream()
+                .anyMatch(finding -> finding.symptom() == Symptom.PREFLIGHT
+                        && finding.member().equals(member.id()));
+    }
+
     /** Returns whether too few of the other voters are known to run for the local member to get a quorum. */
     public boolean waitsForOthers() {
         return quorum() != Quorum.SERVING

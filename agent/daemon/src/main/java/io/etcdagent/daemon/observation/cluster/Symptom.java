@@ -149,7 +149,10 @@ public enum Symptom implements WireEnum {
     MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
 
     DISK_FREE(Category.WARNING, DiagnosisId.DISK_FREE, "The disk of {member} is almost full"),
-    PREFLIGHT(Category.WARNING, DiagnosisId.PREFLIGHT, "The data files of {member} are gone, but etcd still runs"),
+    PREFLIGHT(
+            Category.IMPAIRMENT,
+            DiagnosisId.PREFLIGHT,
+            "etcd on {member} writes to files that were deleted or replaced"),
     CERTIFICATE_EXPIRY(
             Category.WARNING, DiagnosisId.CERTIFICATE_EXPIRY, "A certificate of {member} expires within a day");
 

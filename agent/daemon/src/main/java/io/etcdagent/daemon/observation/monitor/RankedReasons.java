@@ -52,7 +52,7 @@ final class RankedReasons {
     }
 
     private boolean isExplained(Finding finding) {
-        boolean diagnosed = finding.symptom() == Symptom.DOWN
+        boolean diagnosed = (finding.symptom() == Symptom.DOWN || finding.symptom() == Symptom.PREFLIGHT)
                 && !finding.isReported()
                 && additional.diagnosis().isPresent();
         return diagnosed || problems.values().stream().anyMatch(better -> better.explains(finding, view));

@@ -424,7 +424,9 @@ public final class Verdicts {
         if (observation.status().isEmpty()) {
             return MemberVerdict.UNREACHABLE;
         }
-        return view.isHealthy(member) ? MemberVerdict.HEALTHY : MemberVerdict.UNHEALTHY;
+        return view.isHealthy(member) && !view.hasLostItsFiles(member)
+                ? MemberVerdict.HEALTHY
+                : MemberVerdict.UNHEALTHY;
     }
 
     private List<Reason> nodeReasons(

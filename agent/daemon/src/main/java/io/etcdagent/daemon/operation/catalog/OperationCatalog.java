@@ -22,6 +22,7 @@ import io.etcdagent.daemon.operation.replace.RebuildReleaseOperation;
 import io.etcdagent.daemon.operation.replace.RebuildStopOperation;
 import io.etcdagent.daemon.operation.replace.RecoverOperation;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
+import io.etcdagent.daemon.operation.restart.RebootStopOperation;
 import io.etcdagent.daemon.operation.restart.RestartOperation;
 import io.etcdagent.daemon.operation.restart.StartOperation;
 import io.etcdagent.daemon.operation.restart.StopOperation;
@@ -43,6 +44,8 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
                 onMember(run -> run.request().stopsForRebuild()
                         ? new RebuildStopOperation(run, services, replacement.participant())
                         : new StopOperation(run, services));
+            case STOP_FOR_COMMAND -> onMember(run -> new StopOperation(run, services));
+            case STOP_FOR_REBOOT -> onMember(run -> new RebootStopOperation(run, services));
             case START -> onMember(run -> new StartOperation(run, services, replacement.participant()));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
             case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));

@@ -216,7 +216,8 @@ final class CrashRecovery {
     private OperationCheckpoint revertIfStillListening(OperationCheckpoint checkpoint) {
         boolean stopping = checkpoint.isRunning()
                 && checkpoint.phase() == Phase.STOP
-                && (checkpoint.kind() == OperationKind.RESTART || checkpoint.kind() == OperationKind.STOP);
+                && (checkpoint.kind() == OperationKind.RESTART
+                        || checkpoint.kind().isStop());
         if (stopping && readUnitState().filter(UnitState::hasEnded).isPresent() && lifecycle.mayBeListening()) {
             store.tryWrite(checkpoint.afterIneffectiveStop());
             return checkpoint.afterIneffectiveStop();
@@ -248,13 +249,10 @@ final class CrashRecovery {
     }
 
     /**
-     * Advances a reboot lock to the start phase once the host has rebooted, because the member is then expected to
-     * start.
+     * Advances an operation that ends with a boot to the start phase once the host has booted.
      */
     private OperationCheckpoint advanceIfRebooted(OperationCheckpoint checkpoint) {
-        return checkpoint.kind() == OperationKind.REBOOT_LOCK
-                        && checkpoint.mayHaveStoppedEtcd()
-                        && isFromPreviousBoot(checkpoint)
+        return checkpoint.kind().endsWithBoot() && checkpoint.mayHaveStoppedEtcd() && isFromPreviousBoot(checkpoint)
                 ? checkpoint.withPhase(Phase.START)
                 : checkpoint;
     }
@@ -601,7 +599,7 @@ final class CrashRecovery {
                     memberLabel + " has been stopped for a restore or rebuild since " + stop.startedAt() + ".");
         }
         Notice notice = stop.kind().isMaintenanceStop()
-                ? Notice.of(memberLabel + " has been stopped for maintenance since " + stop.startedAt() + ".")
+                ? Notice.of(memberLabel + " was stopped for maintenance at " + stop.startedAt() + ".")
                         .withNext(unit.spelling().spell(Steps.START))
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
                         .withNext(unit.spelling().spell(Steps.RELEASE_REBOOT_LOCK));
@@ -643,6 +641,9 @@ final class CrashRecovery {
                 : start.startAndAwaitHealthy(deadline);
         if (start.hasAttemptedStart()) {
             startedOperationId = null;
+        }
+        if (failedGates.isEmpty() && state.running() != null && state.running().hasWorkHook()) {
+            failedGates = lifecycle.checkDataInPlace();
         }
         if (failedGates.isEmpty()) {
             return complete(state, true);

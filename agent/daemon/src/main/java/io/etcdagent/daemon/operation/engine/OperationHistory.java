@@ -12,9 +12,11 @@ import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import java.io.IOException;
@@ -236,14 +238,20 @@ public final class OperationHistory implements AutoCloseable {
                         .withDetail(interruption + " and has completed the cleanup.");
             case COMPLETED ->
                 Notice.of(
-                        checkpoint.isReboot()
-                                ? "The host was rebooted, and " + label + " is healthy again."
+                        checkpoint.endsWithBoot()
+                                ? operation.memberName() + " was rebooted and is healthy."
                                 : name + " succeeded before the agent was restarted.");
             case FAILED_VERIFICATION ->
                 Notice.of(label + " is running but failed its verification.").withNext(NextStep.findCause());
             case UNKNOWN ->
                 Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.");
         };
+        if (outcome == OperationOutcome.RESTARTED && checkpoint.hasWorkHook()) {
+            notice = notice.withDetail("The result of the hook is unknown, and etcd may lack its change.")
+                    .withNext(NextStep.here("To see whether a restart is pending", Show.PROGRESS));
+        } else if (outcome == OperationOutcome.COMPLETED && checkpoint.kind() == OperationKind.STOP_FOR_COMMAND) {
+            notice = notice.withDetail("The boot has ended the command, which may not have finished.");
+        }
         return OperationResult.of(checkpoint.state(), notice);
     }
 }

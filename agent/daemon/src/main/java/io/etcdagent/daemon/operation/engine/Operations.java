@@ -195,6 +195,7 @@ public final class Operations implements AutoCloseable {
             return existing.get();
         }
         validate(request);
+        OperationKind admittedAs = admittedAs(request);
         TrackedOperation tracked;
         synchronized (this) {
             // A concurrent retry may have been accepted in the meantime.
@@ -202,7 +203,7 @@ public final class Operations implements AutoCloseable {
             if (existing.isPresent()) {
                 return existing.get();
             }
-            tracked = accept(request, requestedBy, gateTimeout, key.orElse(null));
+            tracked = accept(request, admittedAs, requestedBy, gateTimeout, key.orElse(null));
         }
         try {
             // Save before responding and before the operation starts. The disk may be slow, so do not hold the lock.
@@ -213,14 +214,28 @@ public final class Operations implements AutoCloseable {
         return tracked.view();
     }
 
+    /** Returns the kind of operation in whose place a request is accepted. Reads the checkpoint. */
+    private OperationKind admittedAs(OperationRequest request) {
+        if (request.stopsForRebuild()) {
+            // A part of a rebuild is accepted wherever the rebuild is, such as on a host without a member.
+            return OperationKind.REBUILD;
+        }
+        boolean followsCommand = request.kind() == OperationKind.STOP_FOR_REBOOT
+                && readCheckpoint().filter(stop -> stop.isContinuedBy(request)).isPresent();
+        return followsCommand ? OperationKind.START : request.kind();
+    }
+
     private TrackedOperation accept(
-            OperationRequest request, String requestedBy, Duration gateTimeout, @Nullable IdempotencyKey key)
+            OperationRequest request,
+            OperationKind kind,
+            String requestedBy,
+            Duration gateTimeout,
+            @Nullable IdempotencyKey key)
             throws RequestRefusedException {
         if (closed) {
             throw new RequestRefusedException(Reason.NOT_READY, "The agent is shutting down.");
         }
-        // A part of a rebuild is accepted wherever the rebuild is, such as on a host without a member.
-        OperationKind kind = request.stopsForRebuild() ? OperationKind.REBUILD : request.kind();
+
         String copy = localEtcd.identity().describeCopy().orElse(null);
         if (copy != null && kind != OperationKind.JOIN && kind != OperationKind.REBUILD) {
             throw new RequestRefusedException(
@@ -246,7 +261,7 @@ public final class Operations implements AutoCloseable {
                 OperationRun.nowInSeconds(time).toString());
         OperationEvents events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
         if (!request.dryRun()) {
-            events.subscribe(listenerFactory.apply(kind));
+            events.subscribe(listenerFactory.apply(request.kind()));
         }
         TrackedOperation tracked =
                 new TrackedOperation(events, key, createOperation(checkpoint, request, gateTimeout, node, events));
@@ -591,11 +606,12 @@ public final class Operations implements AutoCloseable {
                         && operation.run.checkpoint().phase() == Phase.VERIFY
                         && !result.gates().isEmpty();
                 setPendingWork(unhealthy ? new PendingWork.MemberUnhealthy(notice) : new PendingWork.Cleanup(notice));
-            } else if ((result.state() == OperationState.SUCCEEDED && canChangePendingWork(request)) || resumed) {
+            } else if (canChangePendingWork(request, result.state()) || resumed) {
                 processPendingWork();
             }
             // The planner knows only this host, and would contradict the client that coordinates a rebuild.
-            tracked.events().complete(request.step() == null ? withPlan(result, tracked.view()) : result);
+            result = request.step() == null ? withPlan(result, tracked.view()) : result;
+            tracked.events().complete(affectsDependents(request) ? withDependents(result) : result);
         } finally {
             synchronized (this) {
                 // The next operation may already have been accepted.
@@ -610,15 +626,22 @@ public final class Operations implements AutoCloseable {
      * Returns whether the request can change the pending work. A dry run cannot, so its caller does not have to wait
      * for a crash recovery pass.
      */
-    private static boolean canChangePendingWork(OperationRequest request) {
+    private static boolean canChangePendingWork(OperationRequest request, OperationState result) {
         OperationKind kind = request.kind();
-        return !request.dryRun()
+        // A start that fails its verification ends the maintenance too.
+        boolean effective =
+                result == OperationState.SUCCEEDED || (kind == OperationKind.START && result == OperationState.FAILED);
+        return effective
+                && !request.dryRun()
                 && (kind == OperationKind.START || kind.needsExplicitStart() || kind.changesMembership());
     }
 
     private OperationResult runOperation(Operation operation) throws InterruptedException {
         try {
-            return operation.run.request().dryRun() ? operation.dryRun() : runAndCheckDependents(operation);
+            if (affectsDependents(operation.run.request())) {
+                dependents.remember(/* continuing= */ !(pendingWork() instanceof PendingWork.None));
+            }
+            return operation.run.request().dryRun() ? operation.dryRun() : operation.run();
         } catch (RuntimeException e) {
             log.error("Operation {} failed with an internal error", operation.run.id(), e);
             return OperationResult.unfinished(
@@ -626,16 +649,14 @@ public final class Operations implements AutoCloseable {
         }
     }
 
-    private OperationResult runAndCheckDependents(Operation operation) throws InterruptedException {
-        OperationKind kind = operation.run.request().kind();
-        if (!kind.stopsEtcd() && kind != OperationKind.START) {
-            return operation.run();
-        }
-        dependents.remember(/* continuing= */ !(pendingWork() instanceof PendingWork.None));
-        OperationResult result = operation.run();
+    private static boolean affectsDependents(OperationRequest request) {
+        return !request.dryRun() && (request.kind().stopsEtcd() || request.kind() == OperationKind.START);
+    }
+
+    private OperationResult withDependents(OperationResult result) {
         boolean tooEarly = result.unfinished()
                 || result.state() == OperationState.REFUSED
-                || (kind == OperationKind.STOP && result.state() == OperationState.SUCCEEDED);
+                || pendingWork() instanceof PendingWork.Maintenance;
         return tooEarly ? result : result.withNotice(dependents.report(result.notice()));
     }
 
@@ -648,7 +669,8 @@ public final class Operations implements AutoCloseable {
     private void processPendingWork() throws InterruptedException {
         PendingWork pending;
         try {
-            Optional<OperationCheckpoint> committed = findCommittedMembershipChange();
+            Optional<OperationCheckpoint> committed =
+                    readCheckpoint().filter(OperationCheckpoint::isCommittedMembershipChange);
             if (committed.isPresent()) {
                 if (isDue(nextResume)) {
                     resumeMembershipChange(committed.get());
@@ -680,9 +702,9 @@ public final class Operations implements AutoCloseable {
         }
     }
 
-    private Optional<OperationCheckpoint> findCommittedMembershipChange() {
+    private Optional<OperationCheckpoint> readCheckpoint() {
         try {
-            return coordination.store().read().filter(OperationCheckpoint::isCommittedMembershipChange);
+            return coordination.store().read();
         } catch (OperationStoreException ignored) {
             // Crash recovery reports the error.
             return Optional.empty();
@@ -741,13 +763,13 @@ public final class Operations implements AutoCloseable {
         });
     }
 
-    /** Publishes the outcome of the operations that an agent restart interrupted. */
+    /** Publishes the outcome of the operations that an agent restart has interrupted, or a boot has ended. */
     private void completeInterruptedOperations(PendingWork pending) {
         List<TrackedOperation> interrupted;
         synchronized (this) {
             interrupted = trackedOperations.stream()
-                    .filter(tracked ->
-                            tracked.operation() == null && tracked.events().isRunning())
+                    .filter(tracked -> tracked.operation() == null
+                            && (tracked.events().isRunning() || tracked.view().awaitsBoot()))
                     .toList();
         }
         if (interrupted.isEmpty()) {
@@ -761,7 +783,24 @@ public final class Operations implements AutoCloseable {
             return;
         }
         for (TrackedOperation tracked : interrupted) {
-            tracked.events().complete(OperationHistory.resultAfterAgentRestart(tracked.view(), checkpoint, pending));
+            publishOutcome(
+                    tracked.events(),
+                    checkpoint != null && tracked.hasId(checkpoint.operationId()) ? checkpoint : null,
+                    pending);
+        }
+    }
+
+    /** Publishes what has become of an operation, whose checkpoint is null if another has replaced it. */
+    private void publishOutcome(OperationEvents events, @Nullable OperationCheckpoint checkpoint, PendingWork pending) {
+        OperationResult result = OperationHistory.resultAfterAgentRestart(events.view(), checkpoint, pending);
+        if (checkpoint != null && !checkpoint.isRunning()) {
+            events.complete(checkpoint.phase(), result.withNotice(dependents.report(result.notice())));
+        } else if (checkpoint != null
+                && checkpoint.kind().endsWithBoot()
+                && bootIdSource.hasRebootedSince(checkpoint.bootId())) {
+            events.enterPhase(Phase.VERIFY, "the host has booted, but the member is not healthy yet");
+        } else if (events.isRunning()) {
+            events.complete(result);
         }
     }
 
@@ -839,7 +878,7 @@ public final class Operations implements AutoCloseable {
      */
     private static boolean shouldStartEtcdOnShutdown(OperationView view) {
         OperationKind kind = view.kind();
-        boolean staysDown = kind == OperationKind.STOP || kind.createsNewMember();
+        boolean staysDown = kind.isStop() || kind.createsNewMember();
         return PhaseRules.hasReachedStart(kind, view.phase()) || (view.phase() == Phase.STOP && !staysDown);
     }
 }

@@ -41,6 +41,9 @@ public final class RestartOperation extends Operation {
             Optional<String> failure = stop.stopEtcd();
             if (failure.isEmpty() && hook != null) {
                 failure = services.hookRunner().run(run, hook);
+                if (failure.isEmpty()) {
+                    return new EarlyStart(run, services, stop).startAfterWork(run.checkpoint());
+                }
             }
             return lifecycle.startAndVerify(run, failure.orElse(null));
         } catch (OperationAbortedException e) {

@@ -15,10 +15,15 @@ import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.RebuildParticipant;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
@@ -43,9 +48,25 @@ public final class StartOperation extends Operation {
 
     @Override
     public OperationResult run() throws InterruptedException {
+        OperationCheckpoint stopped = run.findUnfinishedPredecessor()
+                .filter(checkpoint ->
+                        checkpoint.kind().isStop() && checkpoint.needsExplicitStart() && !checkpoint.isStopForRebuild())
+                .orElse(null);
+        if (run.request().requestId() != null
+                && (stopped == null ? isUnitActive() : !stopped.isContinuedBy(run.request()))) {
+            // A maintenance that is in effect now is somebody else's.
+            return OperationResult.of(
+                    OperationState.FAILED,
+                    Notice.of(run.node().memberName() + " may lack the change.")
+                            .withDetail("Its maintenance was ended before the command was.")
+                            .withNext(spell(Step.here("To apply the change", Operate.RESTART))));
+        }
         HealthObservation observation = observer.observe();
         run.inheritBaseline(observation.cluster());
         List<GateView> failedGates = Gate.failed(checkGates(observation));
+        if (failedGates.isEmpty() && stopped != null && isUnitActive()) {
+            failedGates = lifecycle.checkDataInPlace();
+        }
         if (!failedGates.isEmpty()) {
             return OperationResult.refused(run.request().kind(), failedGates);
         }
@@ -63,7 +84,13 @@ public final class StartOperation extends Operation {
         }
         // Write the checkpoint first, so that after a crash here the agent starts etcd instead of keeping it down.
         run.advance(Phase.START, "starting etcd");
-        return lifecycle.startAndVerify(run, null);
+        if (stopped == null) {
+            return lifecycle.startAndVerify(run, null);
+        }
+        EarlyStart earlyStart = new EarlyStart(run, services, stop);
+        return stopped.isContinuedBy(run.request())
+                ? earlyStart.startAfterWork(stopped)
+                : earlyStart.startAfterStop(stopped);
     }
 
     @Override

@@ -17,7 +17,7 @@ import java.util.Optional;
  * etcd in the meantime. The restart lock is released, so requests to stop other members are refused because of the
  * disruption record instead of being queued.
  */
-public final class StopOperation extends Operation {
+public sealed class StopOperation extends Operation permits RebootStopOperation {
 
     public StopOperation(OperationRun run, OperationServices services) {
         super(run, services);
@@ -28,10 +28,8 @@ public final class StopOperation extends Operation {
         try {
             stop.acquireLock();
             stop.awaitGates();
-            // Preflight findings are only warnings here, because the operator may be stopping etcd to fix them.
-            for (PreflightFinding finding : localEtcd.runPreflight().restartBlockers()) {
-                run.reportProgress("warning: " + finding.message()
-                        + (finding.remedy().isEmpty() ? "" : " Before you start etcd again: " + finding.remedy()));
+            if (!run.request().kind().beginsRestart()) {
+                warnOfNextStart();
             }
             stop.transferLeadership();
             run.recordInvocationId();
@@ -46,15 +44,27 @@ public final class StopOperation extends Operation {
             }
             // The checkpoint remains in the running state until a start replaces it.
             run.advance(Phase.STOPPED, "recording that the member is stopped for maintenance");
-            return OperationResult.of(
-                    OperationState.SUCCEEDED,
-                    Notice.of(run.node().memberName() + " is stopped for maintenance.")
-                            .withDetail("No other member can be stopped until this one is started.")
-                            .withNext(spell(Steps.START)));
+            return stopped();
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.releaseLock();
         }
+    }
+
+    /** Reports what the preflight finds. It refuses nothing, because the operator may be stopping etcd to fix that. */
+    private void warnOfNextStart() {
+        for (PreflightFinding finding : localEtcd.runPreflight().restartBlockers()) {
+            run.reportProgress("warning: " + finding.message()
+                    + (finding.remedy().isEmpty() ? "" : " Before you start etcd again: " + finding.remedy()));
+        }
+    }
+
+    final OperationResult stopped() {
+        return OperationResult.of(
+                OperationState.SUCCEEDED,
+                Notice.of(run.node().memberName() + " is stopped for maintenance.")
+                        .withDetail("No other member can be stopped until this one is started.")
+                        .withNext(spell(Steps.START)));
     }
 }

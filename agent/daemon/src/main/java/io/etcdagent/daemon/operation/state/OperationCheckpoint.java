@@ -38,6 +38,7 @@ import org.jspecify.annotations.Nullable;
  * @param baseline the state before the stop, once it is recorded
  * @param holdDownReason why etcd is being kept stopped until an operator starts it
  * @param outcome null while the operation is running; use {@link #findOutcome}
+ * @param requestId see {@link OperationRequest#requestId}
  */
 @Json
 @RecordBuilder
@@ -64,7 +65,9 @@ public record OperationCheckpoint(
         @Nullable OperationCheckpoint previous,
         @Nullable Baseline baseline,
         @Nullable String holdDownReason,
-        @Nullable OperationOutcome outcome) {
+        @Nullable OperationOutcome outcome,
+        boolean allowOutage,
+        @Nullable String requestId) {
 
     private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
@@ -124,7 +127,9 @@ public record OperationCheckpoint(
                 /* previous= */ null,
                 /* baseline= */ null,
                 /* holdDownReason= */ null,
-                /* outcome= */ null);
+                /* outcome= */ null,
+                request.allowOutage(),
+                request.requestId());
     }
 
     public OperationCheckpoint withPhase(Phase newPhase) {
@@ -202,8 +207,19 @@ public record OperationCheckpoint(
         return kind == OperationKind.RESTART && previousInvocationId != null && PhaseRules.isAfterStop(phase);
     }
 
-    public boolean isReboot() {
-        return OperationRequest.isRebootHook(hook) || kind == OperationKind.REBOOT_LOCK;
+    /** Returns whether this is a stop that is still in effect, and the request is the next step of the same caller. */
+    public boolean isContinuedBy(OperationRequest request) {
+        return needsExplicitStart() && requestId != null && requestId.equals(request.requestId());
+    }
+
+    /** Returns whether the operation is complete once its member is healthy after a boot. */
+    public boolean endsWithBoot() {
+        return OperationRequest.isRebootHook(hook) || kind.endsWithBoot();
+    }
+
+    /** Returns whether the operation has a hook after which etcd may go on running, unlike after a reboot. */
+    public boolean hasWorkHook() {
+        return hook != null && !OperationRequest.isRebootHook(hook);
     }
 
     public boolean isRunning() {

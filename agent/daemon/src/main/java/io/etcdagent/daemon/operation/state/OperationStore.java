@@ -49,7 +49,11 @@ public interface OperationStore {
     default Optional<LastOperation> lastOperation() {
         try {
             return read().map(checkpoint -> new LastOperation(
-                    checkpoint.operationId(), checkpoint.kind(), checkpoint.state(), checkpoint.phase()));
+                    checkpoint.operationId(),
+                    checkpoint.kind(),
+                    checkpoint.state(),
+                    checkpoint.phase(),
+                    Optional.ofNullable(checkpoint.previousInvocationId())));
         } catch (OperationStoreException e) {
             LoggerFactory.getLogger(OperationStore.class).debug("{}", e.getMessage());
             return Optional.empty();

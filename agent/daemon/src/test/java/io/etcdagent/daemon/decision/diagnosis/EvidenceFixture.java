@@ -251,14 +251,15 @@ public final class EvidenceFixture {
     }
 
     EvidenceFixture stoppedForMaintenance() {
-        lastOperation = Optional.of(new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK));
+        lastOperation = Optional.of(
+                new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK, Optional.empty()));
         return this;
     }
 
     EvidenceFixture restarting() {
         intent = Intent.KEEP_RUNNING;
-        lastOperation =
-                Optional.of(new LastOperation("op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY));
+        lastOperation = Optional.of(new LastOperation(
+                "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.empty()));
         return this;
     }
 

@@ -106,7 +106,8 @@ final class ChangeTrackerTest {
                 Optional.empty(),
                 false,
                 errors,
-                unreadableFiles);
+                unreadableFiles,
+                /* process= */ Optional.empty());
     }
 
     private Optional<Finding> find(ClusterView view, ActiveState state) {

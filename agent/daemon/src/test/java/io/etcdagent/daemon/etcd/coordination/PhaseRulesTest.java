@@ -18,8 +18,12 @@ class PhaseRulesTest {
 
     private static final Set<OperationKind> ONLINE_KINDS =
             EnumSet.of(OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM, OperationKind.REMOVE);
-    private static final Set<OperationKind> EXPLICIT_START_KINDS =
-            EnumSet.of(OperationKind.STOP, OperationKind.REBOOT_LOCK, OperationKind.GUARD);
+    private static final Set<OperationKind> EXPLICIT_START_KINDS = EnumSet.of(
+            OperationKind.STOP_FOR_COMMAND,
+            OperationKind.STOP_FOR_REBOOT,
+            OperationKind.STOP,
+            OperationKind.REBOOT_LOCK,
+            OperationKind.GUARD);
     private static final Set<OperationKind> REPLACEMENT_KINDS = EnumSet.of(
             OperationKind.LEAVE,
             OperationKind.REMOVE,

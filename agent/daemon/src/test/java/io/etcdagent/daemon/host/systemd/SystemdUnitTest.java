@@ -14,6 +14,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -346,5 +347,37 @@ class SystemdUnitTest {
         systemd.setProperties("looping.service", Map.of("ActiveState", "activating", "Type", "simple"));
 
         assertEquals(List.of("indirect.service", "looping.service"), unit().runningDependents());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "enabled, '', enabled,",
+        "generated, multi-user.target, enabled,",
+        "static, multi-user.target, enabled,",
+        "disabled, patroni.service, enabled,",
+        "disabled, backup.service, enabled, systemctl enable etcd.service",
+        "enabled-runtime, multi-user.target, enabled, systemctl enable etcd.service",
+        "static, '', enabled, systemctl add-wants multi-user.target etcd.service",
+        "enabled, '', masked, systemctl unmask etcd-agent.service"
+    })
+    void findBootObstacle_followsBothUnitsAndWhatStartsThem(
+            String state, String wantedBy, String agentState, @Nullable String remedy) throws Exception {
+        systemd.setProperties(Map.of("UnitFileState", state, "WantedBy", wantedBy));
+        Map<String, String> others = Map.of(
+                "etcd-agent.service",
+                agentState,
+                "patroni.service",
+                "enabled",
+                "backup.service",
+                "static",
+                "multi-user.target",
+                "static");
+        for (Map.Entry<String, String> other : others.entrySet()) {
+            systemd.setProperties(other.getKey(), Map.of("UnitFileState", other.getValue(), "WantedBy", ""));
+        }
+
+        assertEquals(
+                Optional.ofNullable(remedy),
+                unit().findBootObstacle().map(obstacle -> obstacle.next().get(0).command()));
     }
 }

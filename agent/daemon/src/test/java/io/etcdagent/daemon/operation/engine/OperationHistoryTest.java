@@ -133,7 +133,7 @@ final class OperationHistoryTest {
                 noPendingWork);
         assertOutcome(
                 OperationState.SUCCEEDED,
-                "The host was rebooted, and m1 (8000000000000001) is healthy again",
+                "m1 was rebooted and is healthy",
                 checkpoint(OperationKind.RESTART, Phase.CLEANUP, null, "reboot")
                         .end(OperationState.SUCCEEDED, OperationOutcome.COMPLETED),
                 noPendingWork);

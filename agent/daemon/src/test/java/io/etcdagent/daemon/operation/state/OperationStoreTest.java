@@ -62,7 +62,7 @@ class OperationStoreTest {
         assertEquals(json, VersionedJson.write(VersionedJson.readStrict(json, JoinPlan.class, "checkpoint")));
     }
 
-    /** Version 0.4.0 writes the field {@code mismatch}, which no longer exists. */
+    /** Version 0.4.0 writes the field {@code mismatch}, which no longer exists, and lacks {@code allowOutage}. */
     @Test
     void read_checkpointWithRemovedField_keepsAllOtherFields() throws Exception {
         String json = """
@@ -78,7 +78,7 @@ class OperationStoreTest {
         OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
 
         assertTrue(checkpoint.keepsMemberDown());
-        assertEquals(json.replace(",\"mismatch\":false", ""), VersionedJson.write(checkpoint));
+        assertEquals(json.replace("mismatch", "allowOutage"), VersionedJson.write(checkpoint));
     }
 
     /** Treating a malformed file as "no operation is running" could leave a member down. */

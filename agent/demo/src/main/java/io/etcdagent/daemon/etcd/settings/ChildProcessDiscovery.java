@@ -61,6 +61,7 @@ public final class ChildProcessDiscovery {
                 Optional.empty(),
                 false,
                 errors,
-                List.of());
+                List.of(),
+                /* process= */ Optional.empty());
     }
 }

@@ -1,0 +1,70 @@
+package io.etcdagent.ctl.multihost;
+
+import io.etcdagent.ctl.core.Interruption;
+import io.etcdagent.ctl.restart.MemberRestart;
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
+import io.etcdagent.protocol.ShellWords;
+import java.io.IOException;
+import java.lang.ProcessBuilder.Redirect;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
+
+/** Runs the command and the reboot as child processes. */
+record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruption) implements MemberRestart.Machine {
+
+    private static final Duration REBOOT_REQUEST_TIMEOUT = Duration.ofMinutes(2);
+
+    @Override
+    public Optional<String> run(List<String> command) throws InterruptedException {
+        String line = command.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
+        terminal.printError(
+                Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
+        ProcessBuilder builder = new ProcessBuilder(command).inheritIO();
+        // etcd and the agent would take a variable that begins with ETCD_ for a setting.
+        builder.environment().put("MEMBER_NAME", node.memberName());
+        builder.environment().put("MEMBER_HOST", node.host());
+        // systemd may kill the command as soon as this process has exited (KillMode=mixed).
+        interruption.setDelaysShutdown(true);
+        try {
+            Process process = builder.start();
+            // The terminal signals the command too. One that goes on, such as a package manager, is not killed halfway.
+            interruption.setListener(() -> terminal.printError(
+                    "Interrupted. Waiting for the command (process " + process.pid() + ") to end."));
+            int status = process.waitFor();
+            return status == 0 ? Optional.empty() : Optional.of("The command failed with exit status " + status + ".");
+        } catch (IOException e) {
+            return Optional.of(e.getMessage() + ".");
+        } finally {
+            interruption.setListener(() -> {});
+            interruption.setDelaysShutdown(false);
+        }
+    }
+
+    @Override
+    public Optional<String> reboot() throws InterruptedException {
+        try {
+            Process process = new ProcessBuilder("systemctl", "reboot")
+                    .redirectOutput(Redirect.DISCARD)
+                    .redirectError(Redirect.INHERIT)
+                    .start();
+            // After a timeout or a signal, which the shutdown itself sends, systemd may have the request.
+            boolean refused = process.waitFor(REBOOT_REQUEST_TIMEOUT.toSeconds(), TimeUnit.SECONDS)
+                    && process.exitValue() != 0
+                    && process.exitValue() < Interruption.SIGNAL_BASE;
+            process.destroy();
+            return refused ? Optional.of("systemd has refused the reboot.") : Optional.empty();
+        } catch (IOException e) {
+            return Optional.of(e.getMessage() + ".");
+        }
+    }
+
+    @Override
+    public boolean isShuttingDown() throws InterruptedException {
+        return Interruption.isHostShuttingDown();
+    }
+}

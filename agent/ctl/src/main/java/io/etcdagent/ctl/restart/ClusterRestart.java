@@ -1,0 +1,211 @@
+package io.etcdagent.ctl.restart;
+
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EventFollower;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Durations;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.LockView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Reason;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Has each host of a list run a {@link MemberRestart}, and ends at the first failure. It only chooses the order and waits:
+ * each host finishes by itself, and the disruption record keeps the next one from stopping too early.
+ */
+public final class ClusterRestart {
+
+    /** Slow enough for a firewall that limits new SSH connections. */
+    private static final Duration BOOT_POLL_INTERVAL = Duration.ofSeconds(6);
+
+    private static final Duration REPORT_INTERVAL = Duration.ofMinutes(2);
+
+    /** The way to the listed hosts. */
+    public interface Login {
+
+        /** Runs the task on the agent's host. Returns {@link ExitCode#UNREACHABLE} if its result has not arrived. */
+        ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException;
+
+        /** Returns whether this process runs on the agent's host, and so ends with its reboot. */
+        boolean isOwnHost(Agent agent);
+    }
+
+    private final RestartTask task;
+    private final List<Agent> agents;
+    private final Login login;
+    private final Console console;
+    private final Turn turn;
+    private final List<Agent> done = new ArrayList<>();
+    private final List<Agent> remaining;
+
+    public ClusterRestart(RestartTask task, List<? extends Agent> agents, Login login, Console console) {
+        this.task = task;
+        this.agents = List.copyOf(agents);
+        this.login = login;
+        this.console = console;
+        this.turn = new Turn(console);
+        this.remaining = new ArrayList<>(agents);
+    }
+
+    /** Returns the hosts on which the task has succeeded. */
+    public List<Agent> done() {
+        return List.copyOf(done);
+    }
+
+    /** Returns the hosts that still need the task. One that has not returned from its reboot is in neither list. */
+    public List<Agent> remaining() {
+        return List.copyOf(remaining);
+    }
+
+    /** Returns the order of the remaining hosts: the leader last, unless this process would not survive until then. */
+    public List<Agent> order() throws CommandException {
+        if (remaining.size() == 1) {
+            return remaining();
+        }
+        List<String> leaders = remaining.get(0).health().members().stream()
+                .filter(MemberHealth::leader)
+                .map(MemberHealth::id)
+                .toList();
+        return remaining.stream()
+                .sorted(Comparator.comparing((Agent agent) -> task.reboot() && login.isOwnHost(agent))
+                        .thenComparing(agent -> leaders.contains(agent.node().memberId())))
+                .toList();
+    }
+
+    public ExitCode run() throws CommandException, IOException, InterruptedException {
+        while (!remaining.isEmpty()) {
+            // The leader may have changed.
+            Agent agent = order().get(0);
+            ExitCode result = restart(agent);
+            if (result != ExitCode.OK) {
+                return result;
+            }
+            remaining.remove(agent);
+            done.add(agent);
+            turn.extendPatience();
+        }
+        return ExitCode.OK;
+    }
+
+    private ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException {
+        OperationView check = turn.take(agent, List.of(task.dryRun())).orElse(null);
+        if (check == null || console.isInterrupted()) {
+            console.showProgress(agent.node().memberName() + " was not stopped.");
+            return ExitCode.FAILED;
+        }
+        if (check.state() != OperationState.SUCCEEDED || check.skipped()) {
+            agent.showResult(check);
+            return ExitCode.of(check.state());
+        }
+        ExitCode reported = login.restart(agent);
+        // A reboot often ends the connection before the result has arrived.
+        if (task.reboot() && (reported == ExitCode.OK || reported == ExitCode.UNREACHABLE)) {
+            return awaitBoot(agent, reported);
+        }
+        return reported == ExitCode.UNREACHABLE ? resultUnknown(agent) : reported;
+    }
+
+    private ExitCode awaitBoot(Agent agent, ExitCode reported) throws InterruptedException {
+        String name = agent.node().memberName();
+        Duration deadline = console.elapsed().plus(EventFollower.RECONNECT_TIMEOUT);
+        Duration nextReport = console.elapsed().plus(REPORT_INTERVAL.dividedBy(2));
+        while (!console.isInterrupted() && console.elapsed().compareTo(deadline) < 0) {
+            try {
+                OperationView last = agent.operations().stream()
+                        .filter(task::includes)
+                        .findFirst()
+                        .orElse(null);
+                if (last == null || (last.state() != OperationState.RUNNING && !last.awaitsBoot())) {
+                    return conclude(agent, last, reported);
+                }
+            } catch (CommandException ignored) {
+                // The host is down, as expected.
+            }
+            if (console.elapsed().compareTo(nextReport) >= 0) {
+                console.showProgress("Still waiting for " + name + ". " + describeState(agent));
+                nextReport = console.elapsed().plus(REPORT_INTERVAL);
+            }
+            console.sleep(BOOT_POLL_INTERVAL);
+        }
+        if (reported == ExitCode.OK || holdsRebootLock(agent)) {
+            remaining.remove(agent);
+        }
+        Agent witness = agents.stream()
+                .filter(other -> !other.equals(agent))
+                .findFirst()
+                .orElse(agent);
+        witness.showFailure(Notice.of(name
+                        + (console.isInterrupted()
+                                ? " is not back yet."
+                                : " has not returned within " + Durations.format(EventFollower.RECONNECT_TIMEOUT)
+                                        + "."))
+                .withDetail("No other member can be stopped until it is healthy.")
+                .withNext(NextStep.findCause().withPurpose("To see its state")));
+        return ExitCode.FAILED;
+    }
+
+    private static String describeState(Agent agent) {
+        try {
+            return agent.health().reasons().stream()
+                    .findFirst()
+                    .map(Reason::message)
+                    .orElse("");
+        } catch (CommandException e) {
+            return "Its agent does not respond.";
+        }
+    }
+
+    /** Judges by the task's last operation on the host. A boot alone proves nothing: it may be another operator's, or a crash. */
+    private ExitCode conclude(Agent agent, @Nullable OperationView last, ExitCode reported) {
+        if (last != null && last.kind() == OperationKind.STOP_FOR_REBOOT && !last.skipped()) {
+            agent.showResult(last);
+            return ExitCode.of(last.state());
+        }
+        // No reboot was required, or the command has made it.
+        boolean succeeded = reported == ExitCode.OK
+                && (last == null ? task.options().ifRequired() : last.state() == OperationState.SUCCEEDED);
+        return succeeded ? ExitCode.OK : resultUnknown(agent);
+    }
+
+    /** Asks the other hosts whether the agent has got as far as the reboot. */
+    private boolean holdsRebootLock(Agent agent) {
+        for (Agent other : agents) {
+            try {
+                if (!other.equals(agent)) {
+                    return other.lock()
+                            .map(LockView::disruption)
+                            .filter(record -> record.kind() == OperationKind.REBOOT_LOCK
+                                    && record.memberId().equals(agent.node().memberId()))
+                            .isPresent();
+                }
+            } catch (CommandException ignored) {
+                // The next host may know.
+            }
+        }
+        return false;
+    }
+
+    private ExitCode resultUnknown(Agent agent) {
+        Notice notice =
+                Notice.of("Result unknown: the connection to " + agent.node().memberName() + " has ended.");
+        if (!task.reboot()) {
+            notice = notice.withDetail("That host starts etcd by itself once the command has ended.");
+        }
+        if (!task.reboot() && !console.isInterrupted()) {
+            notice = notice.withDetail("If the command reboots the host, leave that to --reboot instead.");
+        }
+        agent.showFailure(notice.withNext(NextStep.here("To check its progress", Show.PROGRESS)));
+        return ExitCode.UNREACHABLE;
+    }
+}

@@ -1,0 +1,34 @@
+package io.etcdagent.ctl.restart;
+
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView;
+import java.util.List;
+import java.util.Objects;
+
+/**
+ * What the operator has asked for on each host.
+ *
+ * @param options those of an ordinary restart, with the ID that the task's operations share. {@code ifRequired} applies to the reboot
+ * @param command empty if there is only a reboot
+ */
+public record RestartTask(OperationRequest options, List<String> command, boolean reboot) {
+
+    /** Returns the dry run that checks the whole task. Whether a reboot is required is known only after the command. */
+    public OperationRequest dryRun() {
+        return request(reboot ? OperationKind.STOP_FOR_REBOOT : OperationKind.RESTART)
+                .withIfRequired(options.ifRequired() && command.isEmpty())
+                .withRequestId(null)
+                .withDryRun(true);
+    }
+
+    OperationRequest request(OperationKind kind) {
+        return options.derive(kind)
+                .withAllowOutage(options.allowOutage())
+                .withIfRequired(options.ifRequired() && kind == OperationKind.STOP_FOR_REBOOT);
+    }
+
+    boolean includes(OperationView operation) {
+        return Objects.equals(operation.requestId(), options.requestId());
+    }
+}
