@@ -1,0 +1,546 @@
+package io.etcdagent.simulation.scenarios;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
+
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.restart.RestartTask;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.protocol.GuardRequest.Job;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Verdict;
+import io.etcdagent.simulation.host.Inventory;
+import io.etcdagent.simulation.host.SimulatedAgent;
+import io.etcdagent.simulation.host.SimulatedGuard;
+import io.etcdagent.simulation.host.SimulatedHooks;
+import io.etcdagent.simulation.host.SimulatedHost;
+import io.etcdagent.simulation.host.SimulatedUnit;
+import io.etcdagent.simulation.kernel.Scheduler;
+import io.etcdagent.simulation.operator.Shell;
+import io.etcdagent.simulation.operator.SimulatedOperator;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
+import java.util.function.Predicate;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/**
+ * Runs every kind of maintenance while other programs start etcd, and agents, clients and hosts fail.
+ *
+ * <ul>
+ *   <li>S1: at most one member is down for maintenance, and it has the record when it is stopped or rebooted.
+ *   <li>S2: the agent stops a voter only right after the others have served it.
+ *   <li>S3: all members serve in the end. That takes a {@code start} only after {@code stop}, or if the client on the host was killed.
+ *   <li>S4: no acknowledged write is lost.
+ *   <li>A member that is reported as done has the change, and was rebooted if that was asked for.
+ * </ul>
+ */
+class MaintenanceSimulationTest {
+
+    /** Added to the seeds, so that {@code -Dsimulation.runs} can try schedules that have never run. */
+    private static final long FIRST_SEED = Long.getLong("simulation.firstSeed", 0);
+
+    private static final List<String> PATCH = List.of("patch");
+
+    private static final class Schedule {
+        private final Scheduler scheduler;
+        private final RepairFixture fixture;
+        private final Random random;
+        private final List<SimulatedHost> hosts;
+        private final Shell shell;
+        private final List<Operator> operators = new ArrayList<>();
+        private final Set<SimulatedHost> shuttingDown = new HashSet<>();
+        private boolean needsStart;
+
+        Schedule(Scheduler scheduler, int... sizes) {
+            this.scheduler = scheduler;
+            scheduler.random().setSeed(scheduler.random().nextLong() + FIRST_SEED);
+            fixture = new RepairFixture(scheduler, sizes);
+            random = fixture.random;
+            hosts = fixture.hosts;
+            shell = new Shell(scheduler, fixture.etcd, (host, command) -> outcome -> {});
+            scheduler.addInvariant(
+                    "S1: at most one member is down for maintenance",
+                    () -> hosts.stream()
+                                    .filter(host -> host.unit().isDownAfterStop() || shuttingDown.contains(host))
+                                    .count()
+                            <= 1);
+            hosts.forEach(host -> host.unit().beforeStop(() -> checkStop(host)));
+        }
+
+        /** One run of {@code restart} with a list of all hosts. */
+        private final class Operator implements SimulatedRestartClient.Work {
+            private final SimulatedRestartClient client;
+            private final RestartTask task;
+            private final Map<String, Long> quotas = new HashMap<>();
+            private final List<String> rebooted = new ArrayList<>();
+            private Predicate<SimulatedHost> command = host -> true;
+            private Consumer<SimulatedHost> shutdown = SimulatedHost::reboot;
+            private boolean rebootRefused;
+
+            Operator(List<String> words, boolean reboot) throws Exception {
+                task = new RestartTask(
+                        request(OperationKind.RESTART).withRequestId("request-" + operators.size()), words, reboot);
+                client = new SimulatedRestartClient(scheduler, hosts, task, this);
+                operators.add(this);
+            }
+
+            Optional<ExitCode> run() {
+                client.start();
+                fixture.await("the client has ended", client::hasEnded);
+                return client.result();
+            }
+
+            @Override
+            public boolean runCommand(SimulatedHost host) {
+                if (!command.test(host)) {
+                    return false;
+                }
+                scheduler.sleep(scheduler.randomLogDuration(Duration.ofMinutes(1)), "the command runs");
+                quotas.put(host.name(), raiseQuota(host));
+                return true;
+            }
+
+            @Override
+            public boolean requestReboot(SimulatedHost host) {
+                if (rebootRefused) {
+                    return false;
+                }
+                assertTrue(
+                        task.command().isEmpty() || quotas.containsKey(host.name()), "rebooted after a failed command");
+                rebooted.add(host.name());
+                String boot = host.bootId();
+                shuttingDown.add(host);
+                scheduler.newProcess("systemd").start("shutdown", () -> {
+                    if (!scheduler.waitUntil(
+                            () -> !host.bootId().equals(boot),
+                            scheduler.randomLogDuration(Duration.ofSeconds(40)),
+                            "shutdown")) {
+                        requireRecord(host);
+                        shutdown.accept(host);
+                    }
+                    shuttingDown.remove(host);
+                });
+                return true;
+            }
+
+            void checkResult() {
+                for (String name : client.done()) {
+                    assertTrue(
+                            task.command().isEmpty()
+                                    || fixture.etcd.node(name).settings().quotaBytes()
+                                            >= quotas.getOrDefault(name, Long.MAX_VALUE),
+                            name + " lacks the change");
+                    assertTrue(
+                            !task.reboot()
+                                    || hosts.stream()
+                                            .anyMatch(host -> host.name().equals(name) && !host.isInFirstBoot()),
+                            name + " was not rebooted");
+                }
+            }
+
+            void assertShown(String text) {
+                assertTrue(String.join("\n", client.screen).contains(text), client.screen::toString);
+            }
+        }
+
+        private OperationRequest request(OperationKind kind) {
+            return OperationRequest.of(kind).withAllowOutage(hosts.size() < 3);
+        }
+
+        private static long raiseQuota(SimulatedHost host) {
+            host.changeSettings(settings -> settings.withQuota(settings.quotaBytes() + 1));
+            return host.unit().settings().quotaBytes();
+        }
+
+        void runRandom() throws Exception {
+            boolean faulty = random.nextBoolean();
+            int kind = random.nextInt(10);
+            if (kind < 6) {
+                runClients(faulty);
+            } else {
+                runOperation(faulty);
+            }
+            finish();
+        }
+
+        private void runClients(boolean faulty) throws Exception {
+            for (int count = faulty ? 1 + random.nextInt(2) : 1; count > 0; count--) {
+                int variant = random.nextInt(4);
+                Operator operator = new Operator(variant == 0 ? List.of() : PATCH, variant != 1);
+                operator.rebootRefused = faulty && random.nextInt(8) == 0;
+                operator.command = host -> {
+                    if (random.nextBoolean()) {
+                        host.unit().startManually();
+                    }
+                    if (random.nextInt(3) == 0) {
+                        host.crash(Duration.ofSeconds(2));
+                    }
+                    return !faulty || random.nextInt(10) > 0;
+                };
+            }
+            operators.forEach(operator -> operator.client.start());
+            if (faulty) {
+                disturb(true);
+            }
+            fixture.await("the clients have ended", () -> {
+                if (needsStart) {
+                    // The other operator would wait for the abandoned maintenance.
+                    operators.forEach(operator -> operator.client.signal());
+                }
+                return operators.stream().allMatch(operator -> operator.client.hasEnded());
+            });
+            SimulatedRestartClient client = operators.get(0).client;
+            assertTrue(faulty || client.result().equals(Optional.of(ExitCode.OK)), client.screen::toString);
+        }
+
+        private void runOperation(boolean faulty) throws Exception {
+            SimulatedHost host = fixture.pick(hosts);
+            OperationRequest restart = request(OperationKind.RESTART);
+            switch (random.nextInt(8)) {
+                case 0, 1 -> fixture.submit(host, installation(host));
+                case 2 -> fixture.submit(host, restart.withHook(OperationRequest.REBOOT));
+                case 3 -> host.startRollout(hosts, Optional.empty());
+                case 4 -> fixture.submit(host, request(OperationKind.DEFRAGMENT));
+                case 5 ->
+                    SimulatedGuard.submit(scheduler, host, fixture.pick(List.of(Job.RESTART, Job.REBOOT)))
+                            .awaitEnd();
+                default -> {
+                    needsStart = true;
+                    fixture.submit(host, request(OperationKind.STOP));
+                }
+            }
+            disturb(faulty);
+            if (needsStart) {
+                raiseQuota(host);
+                fixture.submit(host, OperationRequest.of(OperationKind.START));
+                disturb(faulty);
+            }
+        }
+
+        private OperationRequest installation(SimulatedHost host) {
+            host.hooks().prolongInstallations(Duration.ofSeconds(15));
+            EtcdVersion version = host.unit().settings().version();
+            return request(OperationKind.RESTART)
+                    .withHook(SimulatedHooks.INSTALL)
+                    .withTargetVersion(
+                            new EtcdVersion(version.major(), version.minor(), version.patch() + 1).toString());
+        }
+
+        private void disturb(boolean faulty) {
+            for (int count = 1 + random.nextInt(6); count > 0; count--) {
+                if (random.nextBoolean()) {
+                    fixture.runBriefly();
+                } else {
+                    scheduler.sleep(scheduler.randomDuration(Duration.ZERO, Duration.ofSeconds(8)), "the work goes on");
+                }
+                if (faulty && random.nextBoolean()) {
+                    injectFault();
+                } else {
+                    hosts.stream()
+                            .filter(SimulatedHost::isPoweredOn)
+                            .forEach(host -> host.unit().startManually());
+                }
+            }
+        }
+
+        private void injectFault() {
+            SimulatedHost host = hosts.stream()
+                    .filter(this::hasRecord)
+                    .filter(found -> random.nextBoolean())
+                    .findFirst()
+                    .orElseGet(() -> fixture.pick(hosts));
+            switch (random.nextInt(operators.isEmpty() ? 7 : 11)) {
+                case 0, 1 -> host.crash(scheduler.randomLogDuration(Duration.ofMinutes(2)));
+                case 2 -> host.unit().kill(scheduler.randomLogDuration(Duration.ofMinutes(1)));
+                case 3 -> host.reboot();
+                case 4 -> fixture.etcd.changeLeader();
+                case 5 -> host.unit().failNextCalls(1 + random.nextInt(3));
+                case 6 -> host.checkpoints().failNextWrites(1);
+                case 7 -> fixture.pick(operators).client.killWorkstation();
+                case 8 -> fixture.pick(operators).client.dropConnection();
+                case 9 -> fixture.pick(operators).client.signal();
+                default -> {
+                    needsStart = true;
+                    fixture.pick(operators).client.killOnHost();
+                }
+            }
+        }
+
+        private List<KeyValue> records() {
+            return fixture.etcd.committedKeys(SimulatedAgent.KEYS.disruption());
+        }
+
+        private boolean hasRecord(SimulatedHost host) {
+            return records().stream().anyMatch(key -> key.value().contains("\"host\":\"" + host.name() + "\""));
+        }
+
+        private void requireRecord(SimulatedHost host) {
+            if (!fixture.etcd.servingClusters().isEmpty() && !hasRecord(host)) {
+                scheduler.fail("S1: " + host.name() + " goes down without the record", null);
+            }
+        }
+
+        private void checkStop(SimulatedHost host) {
+            requireRecord(host);
+            long earliest = scheduler.nanos() - Duration.ofSeconds(10).toNanos();
+            for (SimulatedHost peer : hosts) {
+                if (peer != host
+                        && fixture.etcd
+                                .lastRead(host.name(), peer.name())
+                                .filter(read -> read.receivedAtNanos() >= earliest)
+                                .isEmpty()) {
+                    scheduler.fail(
+                            "S2: " + host.name() + " is stopped without a recent read from " + peer.name(), null);
+                }
+            }
+        }
+
+        void finish() {
+            hosts.forEach(host -> host.unit().failNextCalls(0));
+            fixture.await("S3: all members serve, and nothing is left to clear", () -> {
+                if (needsStart && shuttingDown.isEmpty()) {
+                    hosts.stream()
+                            .filter(host -> hasRecord(host) || host.unit().isStopped())
+                            .forEach(host -> fixture.submit(host, OperationRequest.of(OperationKind.START)));
+                }
+                return records().isEmpty()
+                        && shuttingDown.isEmpty()
+                        && hosts.stream()
+                                .allMatch(host ->
+                                        host.isIdle() && fixture.node(host).hasQuorum());
+            });
+            assertEquals(
+                    List.of(),
+                    fixture.clients.missingFrom(
+                            fixture.etcd.servingClusters().get(0).data()),
+                    "S4");
+            operators.forEach(Operator::checkResult);
+        }
+
+        boolean startEarly(SimulatedHost host) {
+            host.unit().startManually();
+            fixture.await("etcd serves", fixture.node(host)::hasQuorum);
+            return true;
+        }
+
+        OperationView complete(SimulatedHost host, OperationKind kind) throws Exception {
+            fixture.submit(host, request(kind)).orElseThrow();
+            fixture.awaitIdle(host);
+            return fixture.lastOperation(host);
+        }
+
+        void assertEveryHeadlineHas(String text) {
+            scheduler.sleep(Duration.ofSeconds(90), "the agents exchange their findings");
+            for (SimulatedHost host : hosts) {
+                HealthReport report = shell.health(host).orElseThrow();
+                assertTrue(report.reasons().get(0).message().contains(text), host.name() + ": " + report.reasons());
+                assertFalse(
+                        report.reasons().toString().contains("is stopped for maintenance"), report.reasons()::toString);
+                assertNotEquals(Verdict.HEALTHY, report.verdict());
+            }
+        }
+    }
+
+    @FunctionalInterface
+    private interface Case {
+        void run(Schedule schedule) throws Exception;
+    }
+
+    private static void onThreeHosts(Case test) {
+        Scheduler.runSample(1, scheduler -> test.run(new Schedule(scheduler, 3)));
+    }
+
+    @Test
+    void firstSeeds_keepInvariants() {
+        Scheduler.runSample(3, scheduler -> new Schedule(scheduler, 3).runRandom());
+    }
+
+    @Test
+    @Timeout(value = 60, unit = TimeUnit.MINUTES)
+    @Tag("ci")
+    void randomSchedule_keepsInvariants() {
+        Scheduler.runMany(
+                Scheduler.longRuns(200), scheduler -> new Schedule(scheduler, 1, 2, 3, 3, 3, 3, 3, 5).runRandom());
+    }
+
+    @Test
+    void reboot_fromFollower_takesLeaderAndThenOwnHostLast() {
+        onThreeHosts(schedule -> {
+            String leader = schedule.fixture.etcd.leader().orElseThrow();
+            List<SimulatedHost> followers = schedule.hosts.stream()
+                    .filter(host -> !host.name().equals(leader))
+                    .toList();
+            Schedule.Operator operator = schedule.new Operator(PATCH, true);
+            operator.client.ownHost = Optional.of(followers.get(0));
+            operator.run();
+            schedule.finish();
+            assertEquals(
+                    List.of(followers.get(1).name(), leader, followers.get(0).name()), operator.rebooted);
+        });
+    }
+
+    @Test
+    void reboot_hostStaysOff_endsWithTheOthersRemaining() {
+        onThreeHosts(schedule -> {
+            Schedule.Operator operator = schedule.new Operator(PATCH, true);
+            operator.shutdown = SimulatedHost::powerOff;
+            assertEquals(Optional.of(ExitCode.FAILED), operator.run());
+            operator.assertShown("has not returned within 10 min");
+            assertEquals(List.of(), operator.client.done());
+            assertEquals(2, operator.client.remaining().size());
+            schedule.hosts.forEach(SimulatedHost::powerOn);
+            schedule.finish();
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"preflight", "start-at-boot", "others-healthy"})
+    void reboot_gateFailsAfterCommand_keepsMemberRunning(String gate) {
+        onThreeHosts(schedule -> {
+            Schedule.Operator operator = schedule.new Operator(PATCH, true);
+            operator.command = host -> {
+                schedule.startEarly(host);
+                switch (gate) {
+                    case "preflight" -> host.setForceNewCluster();
+                    case "start-at-boot" -> host.unit().setEnabled(false);
+                    default ->
+                        schedule.hosts
+                                .get((schedule.hosts.indexOf(host) + 1) % 3)
+                                .unit()
+                                .kill(Duration.ofMinutes(4));
+                }
+                return true;
+            };
+            assertEquals(Optional.of(ExitCode.FAILED), operator.run());
+            operator.assertShown(gate);
+            assertEquals(List.of(), operator.rebooted);
+            schedule.finish();
+        });
+    }
+
+    @Test
+    void command_etcdStartedEarly_restartsIt() {
+        onThreeHosts(schedule -> {
+            Schedule.Operator operator = schedule.new Operator(PATCH, false);
+            operator.command = schedule::startEarly;
+            assertEquals(Optional.of(ExitCode.OK), operator.run());
+            schedule.finish();
+        });
+    }
+
+    @Test
+    void hook_etcdStartedEarly_restartsIt() {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            schedule.fixture.submit(host, schedule.installation(host));
+            assertTrue(schedule.fixture.awaitPhase(host, Phase.HOOK));
+            host.unit().startManually();
+            schedule.finish();
+            assertEquals(
+                    OperationState.SUCCEEDED,
+                    schedule.fixture.lastOperation(host).state());
+            assertEquals(Optional.of(host.unit().settings()), host.unit().runningSettings());
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void start_afterBoot_restartsOnlyForChange(boolean changed) {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            schedule.complete(host, OperationKind.STOP);
+            host.reboot();
+            schedule.fixture.awaitIdle(host);
+            schedule.assertEveryHeadlineHas("host1 runs again, but is still marked for maintenance");
+            int starts = schedule.fixture.node(host).startCount();
+            if (changed) {
+                Schedule.raiseQuota(host);
+            }
+            assertEquals(
+                    OperationState.SUCCEEDED,
+                    schedule.complete(host, OperationKind.START).state());
+            assertEquals(starts + (changed ? 1 : 0), schedule.fixture.node(host).startCount());
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void dataDeletedAfterEarlyStart_keepsRecordUntilRepair(boolean inHook) {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            host.hooks().setBehavior(SimulatedHooks.Behavior.INSTALLS_NOTHING);
+            schedule.fixture.submit(host, inHook ? schedule.installation(host) : schedule.request(OperationKind.STOP));
+            assertTrue(schedule.fixture.awaitPhase(host, Phase.HOOK));
+            schedule.startEarly(host);
+            host.wipeData();
+            schedule.fixture.settle();
+            schedule.fixture.awaitIdle(host);
+
+            OperationView result =
+                    inHook ? schedule.fixture.lastOperation(host) : schedule.complete(host, OperationKind.START);
+            schedule.fixture.settle();
+
+            assertEquals(inHook ? OperationState.FAILED : OperationState.REFUSED, result.state());
+            assertTrue(schedule.fixture.node(host).hasQuorum());
+            assertTrue(schedule.hasRecord(host));
+            new SimulatedOperator(
+                            schedule.scheduler,
+                            new Inventory(schedule.hosts, name -> fail("no host is lost")),
+                            schedule.shell)
+                    .repair();
+            schedule.finish();
+        });
+    }
+
+    @Test
+    void health_crashAfterEarlyStart_namesCrash() {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            schedule.complete(host, OperationKind.STOP);
+            schedule.startEarly(host);
+            host.unit().setRestartPolicy(SimulatedUnit.RestartPolicy.NO);
+            host.unit().kill(Duration.ZERO);
+            schedule.assertEveryHeadlineHas("killed");
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void health_rollbackDuringMaintenance_namesRollback(boolean wholeHost) {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            schedule.scheduler.sleep(Duration.ofMinutes(6), "write after the snapshot");
+            schedule.complete(host, OperationKind.STOP);
+            if (wholeHost) {
+                host.restoreDiskImage(image);
+            } else {
+                host.restoreDataImage(image);
+            }
+            schedule.fixture.awaitIdle(host);
+            schedule.assertEveryHeadlineHas("rolled back");
+        });
+    }
+}
