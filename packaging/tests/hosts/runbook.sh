@@ -53,7 +53,8 @@ scenario_runbook_restart() {
 
 scenario_runbook_own_command() {
     assert create_admin_host && assert install_ctl_on_admin && assert run_runbook 'Work from one host' &&
-        assert run_runbook 'Run your own command between stop and start' && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}"
+        assert run_runbook 'Run your own command between stop and start' && assert await_idle_cluster &&
+        assert run_runbook 'Patch and reboot the hosts' && assert verify_report "${cluster_hosts[@]}"
 }
 
 scenario_runbook_whole_cluster() {
