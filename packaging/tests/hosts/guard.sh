@@ -76,7 +76,11 @@ scenario_guard_quorum_with_mute_follower() {
 scenario_guard_quorum_with_separated_followers() {
     local term
     assert for_each_host enable_guard && assert make_leader host1 && term=$(raft_term host1) &&
-        assert drop_packets host2 host3 && assert drop_packets host3 host2 && assert await 20 health_mentions host1 'cannot tolerate' &&
+        assert drop_packets host2 host3 && assert drop_packets host3 host2 || return 1
+    # For the guard, a lost link is proven only once both ends report it, and they notice it at different times.
+    assert await 20 reports_inactive_peer host2 || return 1
+    assert await 20 reports_inactive_peer host3 || return 1
+    assert await 20 health_mentions host1 'cannot tolerate' &&
         assert exits_with 5 ctl host1 health && assert output_contains 'no connection between' &&
         assert api_reports host1 /metrics 'etcd_agent_cluster_failure_tolerance_members 0' || return 1
     assert exits_with 3 ctl host1 stop --reason test && assert output_contains quorum-after-stop &&
@@ -271,6 +275,12 @@ raft_term() { etcdctl_with_long_timeout "$1" endpoint status -w fields | grep Ra
 drop_packets() {
     in_network_of "$2" nft "add table inet test; add chain inet test in { type filter hook input priority 0; }
         add rule inet test in ip saddr $(host_address "$1") ${*:3} drop"
+}
+
+reports_inactive_peer() {
+    output=$(run_on_bridge curl -fsS --noproxy '*' --max-time 10 --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" \
+        --key "$ca_directory/client-key.pem" "https://$(host_address "$1"):2379/metrics")
+    grep -q '^etcd_network_active_peers.* 0$' <<<"$output"
 }
 
 # set_alarm ACTIVATE|DEACTIVATE TYPE: etcdctl cannot raise an alarm, but etcd's JSON gateway can.
