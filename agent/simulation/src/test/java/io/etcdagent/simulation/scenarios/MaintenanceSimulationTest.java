@@ -346,7 +346,7 @@ class MaintenanceSimulationTest {
         }
 
         OperationView complete(SimulatedHost host, OperationKind kind) throws Exception {
-            fixture.submit(host, request(kind)).orElseThrow();
+            assertTrue(fixture.submit(host, request(kind)).isPresent(), "the agent accepts the request");
             fixture.awaitIdle(host);
             return fixture.lastOperation(host);
         }
