@@ -331,7 +331,7 @@ public final class SafeStop {
         if (transfer != null
                 && failedGates.stream()
                         .anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) || gate.is(GateId.QUORUM_AFTER_STOP))) {
-            transfer.revert(connections);
+            transfer.revert(connections, run.time());
         }
         if (!failedGates.isEmpty()) {
             throw OperationAbortedException.refused(failedGates);

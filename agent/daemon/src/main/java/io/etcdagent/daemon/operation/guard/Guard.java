@@ -198,7 +198,7 @@ public final class Guard {
                 }
             } else if (ruling.delay().isZero() || ruling.action() == previous) {
                 if (ruling.action() == Action.CANCEL) {
-                    transfer.ifPresent(made -> made.revert(connections));
+                    transfer.ifPresent(made -> made.revert(connections, time));
                 }
                 return ruling;
             } else if (ruling.delay().compareTo(MAX_DELAY) > 0 && !request.lastAttempt()) {

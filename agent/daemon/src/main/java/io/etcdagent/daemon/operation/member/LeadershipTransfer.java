@@ -4,6 +4,8 @@ import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.time.Poller;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
 import java.net.URI;
@@ -24,6 +26,10 @@ public record LeadershipTransfer(MemberId origin, Member target, URI endpoint, L
     private static final Logger log = LoggerFactory.getLogger(LeadershipTransfer.class);
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
+    private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
+
+    /** Enough for several elections with etcd's default timeout. */
+    private static final Duration REVERT_TIMEOUT = Duration.ofSeconds(10);
 
     /** Selects the new leader. Returns empty if no other voter serves. */
     public static Optional<LeadershipTransfer> plan(ClusterView cluster, MemberId origin) {
@@ -50,13 +56,40 @@ public record LeadershipTransfer(MemberId origin, Member target, URI endpoint, L
     /**
      * Tries to return the leadership, for a stop that is called off because a voter does not serve under the new leader.
      * That is how a lost link shows that etcd has not reported yet.
+     *
+     * <p>One transfer may not be enough. Without pre-vote, which is off by default before etcd 3.5, the voter that was cut
+     * off has raised its term. It forces an election as soon as it hears from a leader, and the target can win that.
      */
-    public void revert(EtcdConnections connections) {
+    public void revert(EtcdConnections connections, Time time) {
         try {
             connections.get(endpoint).moveLeader(origin, TIMEOUT);
             log.info("Took the leadership back from {}", target.label());
+            Poller.of(time, POLL_INTERVAL).await(time.after(REVERT_TIMEOUT), () -> {
+                if (allFollowOrigin(connections)) {
+                    return true;
+                }
+                if (leaderSeenBy(endpoint, connections).equals(target.id())) {
+                    connections.get(endpoint).moveLeader(origin, TIMEOUT);
+                }
+                return false;
+            });
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
         } catch (EtcdException e) {
-            log.warn("Cannot take the leadership back from {}: {}", target.label(), e.getMessage());
+            log.warn("Not all voters may follow this member again instead of {}: {}", target.label(), e.getMessage());
         }
+    }
+
+    private boolean allFollowOrigin(EtcdConnections connections) throws EtcdException {
+        for (URI voter : servingEndpoints) {
+            if (!leaderSeenBy(voter, connections).equals(origin)) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    private static MemberId leaderSeenBy(URI voter, EtcdConnections connections) throws EtcdException {
+        return connections.get(voter).status(TIMEOUT).leader();
     }
 }
