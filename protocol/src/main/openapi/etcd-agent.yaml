@@ -24,7 +24,7 @@ info:
     A POST with an `Idempotency-Key` is safe to retry. Repeating the same key and request returns the operation or
     rollout that the first attempt started, even after an agent restart and, for rollouts, from any agent in the
     cluster. Reusing a key with a different request fails with idempotency-key-reused (422) and has no effect. Keys are
-    retained for the last 50 operations per node and the last 10 rollouts per cluster. A request that is answered with a problem
+    retained as long as their operation (see /v1/operations), and for the last 10 rollouts per cluster. A request that is answered with a problem
     starts nothing and is evaluated again on retry. An operation that its gates refuse keeps its key, so another attempt
     needs a new one. DELETE, unlock, pause, resume and abort identify their target or set a state, so
     they ignore the key. A dry run also ignores it, so the real request can use the same key.
@@ -289,8 +289,8 @@ paths:
     get:
       operationId: history
       x-role: observe
-      summary: List the incidents that this node has seen, and its operations
-      description: Returns the last 100 incidents and 50 operations. Needs no quorum.
+      summary: List the incidents that this node has seen, and the operators' requests
+      description: Returns the last 100 incidents, 50 rollouts, and the requests of the listed operations. Needs no quorum.
       responses:
         "200":
           description: The history.
@@ -304,7 +304,10 @@ paths:
       operationId: operations
       x-role: observe
       summary: List the operations on this node, latest first
-      description: Returns the last 50 operations. The history survives agent restarts.
+      description: |
+        Returns the last 100 operations that have changed something, and 20 that were refused or had no effect. They survive
+        agent restarts. Dry runs, skipped operations and the earlier ones of repeated refusals are not listed or saved, but the
+        last 50 can be read by their ID.
       responses:
         "200":
           description: The operations.
@@ -334,7 +337,7 @@ paths:
               start: { value: { kind: start } }
               defragment: { value: { kind: defragment } }
               recover: { value: { kind: recover, reason: disk restored from an image } }
-              rebuild: { value: { kind: rebuild, acceptLoss: [etcd-1, etcd-2, etcd-3], backup: etcd-20261123T030000Z-r41.db } }
+              restore: { value: { kind: restore, acceptLoss: [etcd-1, etcd-2, etcd-3], backup: etcd-20261123T030000Z-r41.db } }
               leave: { value: { kind: leave, reason: host retired } }
               remove: { value: { kind: remove, member: etcd-3, reason: VM deleted, overrides: [host-lost] } }
               clearAlarm: { value: { kind: clear-alarm, keepRevisions: 1000 } }
@@ -1026,7 +1029,7 @@ components:
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
         cleanup. leave runs remove and move-aside.
       type: string
-      x-extensible-enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
+      x-extensible-enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, stopped, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |
@@ -1044,13 +1047,17 @@ components:
         - defragment: rewrite the database file without its free pages. etcd keeps running but does not respond.
         - clear-alarm: clear NOSPACE by compacting, defragmenting each member in turn and disarming the alarms.
         - recover: replace the failed local member with a new one that replicates its data from the others.
-        - rebuild: after a permanent loss of quorum, create a new single-member cluster from the local data or a backup.
-          The other nodes join with recover.
+        - rebuild: after a permanent loss of quorum, create a new single-member cluster from the local data.
+        - restore: like rebuild, from a `backup`.
+        - check-join, prepare-rebuild, stop-for-rebuild, release: the parts of a rebuild or a restore on several hosts, with one `requestId`.
+          check-join is a dry run on each other host, with the source's `contents`. prepare-rebuild stages and tests a backup
+          while etcd runs. After stop-for-rebuild on each other host, the source runs rebuild or restore with `prepared`, and the others join.
+          To go back, request release with the old `cluster`, first of the source, which refuses if it has been rebuilt.
         - join: add this host to an existing cluster as a new member.
         - leave: remove the local member from the cluster, stop etcd and move its data aside.
         - remove: remove another member, which must be dead, from the cluster.
       type: string
-      x-extensible-enum: [restart, stop, stop-for-command, stop-for-reboot, start, reboot-lock, guard, defragment, recover, rebuild, clear-alarm, join, leave, remove]
+      x-extensible-enum: [restart, stop, stop-for-command, stop-for-reboot, start, reboot-lock, guard, defragment, recover, rebuild, restore, check-join, prepare-rebuild, stop-for-rebuild, release, clear-alarm, join, leave, remove]
 
     OperationState:
       description: |
@@ -1582,15 +1589,18 @@ components:
           type: array
           maxItems: 64
           description: |
-            For recover, join and rebuild, the names of the members whose data is given up. Must include each name in `GateView.loss`.
-            With it, a stop prepares a rebuild on another host: it takes no lock, and needs no quorum. If the member may be serving,
+            For recover, join, rebuild, restore and their parts, the names of the members whose data is given up. Must include each name in `GateView.loss`.
+            Required for stop-for-rebuild, which takes no lock, and needs no quorum. If the member may be serving,
             the request must name all members and a `backup`.
           items: { type: string, maxLength: 500 }
-        backup: { type: string, maxLength: 500, description: "For rebuild, the name or path of a backup on this node. Defaults to the member's data. For a stop with `acceptLoss`, the backup that the caller has verified with the dry run of a rebuild." }
-        step: { $ref: "#/components/schemas/RebuildStep", description: "For rebuild, the part to run. Defaults to all of it." }
-        contents: { $ref: "#/components/schemas/SourceContents", description: "For the step check-join, what the source has reported." }
+        backup: { type: string, maxLength: 500, description: "Required for restore: the name or path of a backup on this node. Also for its preparation, and for the stops on the other hosts." }
+        prepared: { type: boolean, description: "For rebuild and restore, use what prepare-rebuild has staged." }
+        startEtcd: { type: boolean, description: "For release, also start etcd, without waiting for a quorum." }
+        program: { type: string, maxLength: 2000, description: "For stop-for-command, the program that the history names. Leave out its arguments." }
+        failure: { type: string, maxLength: 2000, description: "For start, how the caller's work since the stop has failed. The history shows it." }
+        contents: { $ref: "#/components/schemas/SourceContents", description: "For check-join, what the source has reported." }
         requestId: { type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$", description: "The caller's ID for operations that belong together. A start or a stop-for-reboot continues the stop with the same ID." }
-        member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace." }
+        member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace. For stop-for-rebuild, the source." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
         targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: The etcd release that the hook is to install. It is passed as the hook's argument. }
 
@@ -1755,6 +1765,9 @@ components:
         skipped: { type: boolean, description: Whether the operation succeeded because it had nothing to do. }
         source: { $ref: "#/components/schemas/SourceView", description: Set by the dry run of a rebuild. }
         requestId: { type: string, description: The ID that the caller has given to the request. }
+        subject: { type: string, description: "The hook, the program, the backup or the other member that the request names." }
+        failure: { type: string, description: As in the request. }
+        repetition: { $ref: "#/components/schemas/Repetition", description: Set if this operation also stands for earlier attempts. }
         gates:
           type: array
           description: |
@@ -1811,25 +1824,65 @@ components:
         password: { type: string, description: "A digest of etcd's salted hash." }
         root: { type: boolean, description: Whether the user has the role root. }
 
-    RebuildStep:
-      description: >-
-        A part of a rebuild on several hosts. `check-join` is a dry run on each other host, with the source's `contents`.
-        `prepare` stages and tests a backup while etcd runs. After a `stop` with `acceptLoss` and the source's name in
-        `member` on each other host, `commit` rebuilds with what was prepared. To go back, request `release` or
-        `release-and-start` with the old `cluster`, first of the source, which refuses if it has been rebuilt.
+    RequestKind:
+      description: What an operator has asked for.
       type: string
-      x-extensible-enum: [check-join, prepare, commit, release, release-and-start]
+      x-extensible-enum: [start, stop, stop-and-start, guarded-restart, guarded-reboot, restart, reboot, defragment, clear-alarm, leave, remove, recover, join, rebuild, restore, rolling-restart, rolling-reboot, rolling-defragment, upgrade]
+
+    RequestOutcome:
+      description: "`undone`: the changes were taken back. `unfinished`: the client has not carried out the rest, or not yet."
+      type: string
+      x-extensible-enum: [succeeded, refused, canceled, aborted, undone, unfinished, failed, paused, ongoing]
+
+    HistoryEntry:
+      description: One request of an operator. Entries of several hosts that share an ID, also in their parts, are the same request.
+      type: object
+      required: [id, kind, outcome, reason, requestedBy, startedAt, count, parts]
+      properties:
+        id: { type: string, description: "That of the rollout, the `requestId`, or else that of the first operation." }
+        kind: { $ref: "#/components/schemas/RequestKind" }
+        subject: { type: string, description: "The hook, the program, the backup, the version or the other member that the request names." }
+        outcome: { $ref: "#/components/schemas/RequestOutcome" }
+        reason: { type: string }
+        requestedBy: { type: string }
+        startedAt: { type: string, format: date-time }
+        endedAt: { type: string, format: date-time }
+        count: { type: integer, format: int32, description: "How often the request was made, if it has changed nothing each time; otherwise 1." }
+        parts:
+          type: array
+          items: { $ref: "#/components/schemas/Part" }
+
+    Part:
+      description: What a request has done to one member.
+      type: object
+      required: [member, startedAt, requestedBy, message]
+      properties:
+        operationId: { type: string, description: Absent for the step of a rollout on another host. }
+        requestId: { type: string }
+        member: { type: string }
+        startedAt: { type: string, format: date-time }
+        endedAt: { type: string, format: date-time }
+        requestedBy: { type: string }
+        message: { type: string }
+
+    Repetition:
+      description: A series of attempts that have ended in the same way without a change.
+      type: object
+      required: [count, since]
+      properties:
+        count: { type: integer, format: int32 }
+        since: { type: string, format: date-time }
 
     HistoryView:
       description: Both lists have the latest entry first.
       type: object
-      required: [host, time, operations, incidents]
+      required: [host, time, requests, incidents]
       properties:
         host: { type: string }
         time: { type: string, format: date-time, description: "The host's current time, by which a client can align several histories." }
-        operations:
+        requests:
           type: array
-          items: { $ref: "#/components/schemas/OperationView" }
+          items: { $ref: "#/components/schemas/HistoryEntry" }
         incidents:
           type: array
           items: { $ref: "#/components/schemas/Incident" }
@@ -1855,6 +1908,10 @@ components:
         count: { type: integer, format: int32 }
         cause: { type: string }
         diagnosis: { type: string, description: A value of DiagnosisId. Absent if only the symptom is known. }
+        terms:
+          type: array
+          description: For elections, the latest Raft terms that they have ended.
+          items: { type: integer, format: int64 }
 
     LastIncident:
       description: The most severe of the incidents that have ended within a minute of the latest. See Incident.
@@ -1880,13 +1937,14 @@ components:
     OperationEvent:
       description: The state of the operation after the event.
       type: object
-      required: [sequence, time, elapsedMillis, operation]
+      required: [sequence, time, elapsedMillis, operation, minor]
       properties:
         sequence: { type: integer, format: int64, description: Starts at 1 for each operation. }
         time: { type: string, format: date-time }
         elapsedMillis: { type: integer, format: int64, description: Milliseconds since the operation started. }
         operation: { $ref: "#/components/schemas/OperationView" }
         output: { type: string, description: "A line that a hook or etcd has written, prefixed with its source. Withheld without the inspect role." }
+        minor: { type: boolean, description: "Whether the message is of interest only until the next one, unlike a warning." }
 
     RolloutRequest:
       type: object

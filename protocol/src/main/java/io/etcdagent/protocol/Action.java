@@ -69,11 +69,11 @@ public sealed interface Action {
         @Override
         public List<String> arguments() {
             String member = request.member();
-            String backup = request.backup();
+
             List<String> words = new ArrayList<>(
                     switch (request.kind()) {
                         case CLEAR_ALARM -> List.of("alarms", "clear");
-                        case REBUILD -> backup == null ? List.of("rebuild") : List.of("restore", backup);
+                        case RESTORE -> List.of("restore", Objects.requireNonNull(request.backup()));
                         case JOIN -> List.of("join", Objects.requireNonNull(request.endpoint()));
                         default -> List.of(request.kind().wireName());
                     });
@@ -154,7 +154,7 @@ public sealed interface Action {
         LAST_FAILURE("history --last-failed"),
         ROLLOUT("rollout"),
         ROLLOUT_PROGRESS("rollout watch"),
-        ROLLOUT_HISTORY("rollout history"),
+
         BACKUPS("backup list"),
         PREFIXES("prefixes");
 

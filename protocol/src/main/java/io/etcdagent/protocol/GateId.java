@@ -152,8 +152,9 @@ public enum GateId implements WireEnum {
 
     /** Returns the names of the gates that a request of this kind may override. */
     public static List<String> overridableNames(OperationKind kind) {
+        OperationKind whole = kind.isPartOfRebuild() ? REBUILD : kind;
         return Stream.of(values())
-                .filter(id -> id.overridableIn.contains(kind.beginsRestart() ? RESTART : kind))
+                .filter(id -> id.overridableIn.contains(kind.beginsRestart() ? RESTART : whole))
                 .map(GateId::wireName)
                 .toList();
     }

@@ -9,4 +9,4 @@ import java.util.List;
  * @param time the host's current time, by which a client can align the histories of several hosts
  */
 @Json
-public record HistoryView(String host, String time, List<OperationView> operations, List<Incident> incidents) {}
+public record HistoryView(String host, String time, List<HistoryEntry> requests, List<Incident> incidents) {}

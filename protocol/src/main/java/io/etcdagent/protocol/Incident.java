@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param durationMillis the total of all occurrences
  * @param count the number of occurrences
  * @param diagnosis the wire name of a {@link DiagnosisId}, or null if only the symptom is known
+ * @param terms for elections, the latest Raft terms that they have ended, which tell whether two hosts saw the same ones
  */
 @Json
 public record Incident(
@@ -22,4 +23,5 @@ public record Incident(
         long durationMillis,
         int count,
         String cause,
-        @Nullable String diagnosis) {}
+        @Nullable String diagnosis,
+        @Nullable List<Long> terms) {}

@@ -275,4 +275,11 @@ public record NextStep(
                 .reduce((line, text) -> line + (line.endsWith(".") ? " " : ". ") + text)
                 .orElse("");
     }
+
+    /** Returns whether the step has this action, and another one after it. */
+    public boolean continuesAfter(Action action) {
+        return actions != null
+                && !actions.isEmpty()
+                && actions.subList(0, actions.size() - 1).contains(action.toView());
+    }
 }

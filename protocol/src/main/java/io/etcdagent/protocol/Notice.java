@@ -79,4 +79,9 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         result.add(element);
         return result;
     }
+
+    /** Returns the summary, optionally with the first detail, which is the cause of a failure. */
+    public String brief(boolean withCause) {
+        return withCause && !details.isEmpty() ? summary + " " + details.get(0) : summary;
+    }
 }

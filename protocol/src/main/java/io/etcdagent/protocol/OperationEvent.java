@@ -11,6 +11,7 @@ import org.jspecify.annotations.Nullable;
  * @param operation the state of the operation after the event
  * @param output a line of hook or etcd output, prefixed with its source, or null for other events. Reading the output
  *     requires the {@code inspect} role, so it must never be copied into a message
+ * @param minor whether the message is of interest only until the next one, unlike a warning or the cause of a delay
  */
 @Json
 public record OperationEvent(
@@ -18,4 +19,5 @@ public record OperationEvent(
         String time,
         long elapsedMillis,
         OperationView operation,
-        @Nullable String output) {}
+        @Nullable String output,
+        boolean minor) {}

@@ -8,7 +8,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * The body of {@code POST /v1/operations}.
+ * The body of {@code POST /v1/operations}. Its kind says which of the {@link OperationField}s it has.
  *
  * @param reason a one-line reason that is shown to other operators
  * @param hook the name of a hook to run while etcd is down
@@ -20,15 +20,18 @@ import org.jspecify.annotations.Nullable;
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
  * @param cluster the expected ID of the cluster to join, in hexadecimal. For a release, that of the old cluster
- * @param backup the name or path of the backup to rebuild from. Defaults to the member's data. For a stop, the
- *     verified backup that another host is about to restore
- * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace. For a stop with
- *     {@code acceptLoss}, the name of the member on whose host the rebuild runs
+ * @param backup the name or path of the backup to restore. For a stop, the one that another host has prepared
+ * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace. For a stop, the name of
+ *     the member on whose host the rebuild runs
  * @param endpoint the client URL of a voter of the cluster to join
  * @param targetVersion the etcd version to install, which is passed to the hook as its argument
  * @param acceptLoss the names of the members whose data the operator gives up. See {@link GateView#loss}
- * @param step the part of a rebuild to run, or null for all of it
- * @param contents for {@link RebuildStep#CHECK_JOIN}, what the source has reported
+ * @param prepared whether to use what {@link OperationKind#PREPARE_REBUILD} has staged. Refused if the host was released
+ *     or its agent has restarted since
+ * @param startEtcd whether a release also starts etcd, without waiting for a quorum
+ * @param contents what the source of the new cluster has reported
+ * @param program for the history, the name of the caller's program. Its arguments may be secret, and are never sent
+ * @param failure for the history, how the caller's work since the stop has failed
  * @param requestId the caller's ID for several operations that carry out one request of an operator. A start or a stop
  *     for a reboot continues the stop that has the same ID
  */
@@ -51,8 +54,11 @@ public record OperationRequest(
         @Nullable String endpoint,
         @Nullable String targetVersion,
         @Nullable List<String> acceptLoss,
-        @Nullable RebuildStep step,
+        @Nullable Boolean prepared,
+        @Nullable Boolean startEtcd,
         @Nullable SourceContents contents,
+        @Nullable String program,
+        @Nullable String failure,
         @Nullable String requestId)
         implements OperationRequestBuilder.With {
 
@@ -76,9 +82,20 @@ public record OperationRequest(
         return OperationRequestBuilder.builder().kind(kind).build();
     }
 
-    /** Returns whether this is a stop that gives up the member's data, and so its place in the quorum, for a rebuild on another host. */
-    public boolean stopsForRebuild() {
-        return kind == OperationKind.STOP && acceptLoss != null;
+    /** Returns the restore of a backup or, without one, the rebuild from the member's data. */
+    public static OperationRequest newCluster(@Nullable String backup) {
+        return of(backup == null ? OperationKind.REBUILD : OperationKind.RESTORE)
+                .withBackup(backup);
+    }
+
+    /** Returns what the request names beside the local member; see {@link OperationView#subject}. */
+    public @Nullable String subject() {
+        return switch (kind) {
+            case RESTART -> hook;
+            case STOP_FOR_COMMAND -> program;
+            case JOIN, REMOVE -> member;
+            default -> backup;
+        };
     }
 
     /**

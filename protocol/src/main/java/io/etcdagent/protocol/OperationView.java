@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 
@@ -8,7 +9,7 @@ import org.jspecify.annotations.Nullable;
  * An operation on this node.
  *
  * @param phase the current or final phase. An operation that {@linkplain OperationKind#endsWithBoot ends with a boot}
- *     gets a second result after that boot, in the phase {@code cleanup}
+ *     gets a second result after that boot, in the phase {@code cleanup}. So does a guarded restart
  * @param message a one-line status
  * @param requestedBy the caller, as identified by the agent
  * @param gates the gates that failed or were overridden
@@ -17,9 +18,14 @@ import org.jspecify.annotations.Nullable;
  * @param targetCluster for a join, the hexadecimal ID of the cluster at the requested endpoint
  * @param skipped whether the operation succeeded without changes because none were needed
  * @param source for the dry run or the preparation of a rebuild, the data that it would use
- * @param requestId see {@link OperationRequest#requestId}
+ * @param requestId see {@link OperationRequest#requestId}. For the step of a rollout, the rollout's ID
+ * @param subject the hook, the program, the backup or the other member that the request names
+ * @param failure see {@link OperationRequest#failure}
+ * @param repetition set if earlier attempts have ended in the same way without a change, and this one stands for them
  */
 @Json
+@RecordBuilder
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false, enableWither = false)
 public record OperationView(
         String id,
         OperationKind kind,
@@ -38,11 +44,42 @@ public record OperationView(
         @Nullable String targetCluster,
         boolean skipped,
         @Nullable SourceView source,
-        @Nullable String requestId) {
+        @Nullable String requestId,
+        @Nullable String subject,
+        @Nullable String failure,
+        @Nullable Repetition repetition) {
 
-    /** Returns whether this is a stop that ends with a boot, and has no second result. A start may have ended it instead. */
+    /**
+     * A series of attempts.
+     *
+     * @param count the number of attempts, including the latest
+     * @param since the start of the first one
+     */
+    @Json
+    public record Repetition(int count, String since) {}
+
+    public OperationViewBuilder toBuilder() {
+        return OperationViewBuilder.builder(this);
+    }
+
+    /** Returns the ID of the request, which is that of the operation unless the caller has given one. */
+    public String requestKey() {
+        return requestId == null ? id : requestId;
+    }
+
+    /** Returns the series that this operation ends, which may consist of it alone. */
+    public Repetition attempts() {
+        return repetition == null ? new Repetition(1, startedAt) : repetition;
+    }
+
+    /** Returns whether this is a stop or a guarded job that has no second result. A start may have ended it instead. */
+    public boolean awaitsStart() {
+        return kind.needsExplicitStart() && state == OperationState.SUCCEEDED && !skipped && phase != Phase.CLEANUP;
+    }
+
+    /** Like {@link #awaitsStart}, for an operation that ends with a boot. */
     public boolean awaitsBoot() {
-        return kind.endsWithBoot() && state == OperationState.SUCCEEDED && !skipped && phase != Phase.CLEANUP;
+        return kind.endsWithBoot() && awaitsStart();
     }
 
     /**

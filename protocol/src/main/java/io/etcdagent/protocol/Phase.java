@@ -32,6 +32,9 @@ public enum Phase implements WireEnum {
     /** Run the hook while etcd is down. */
     HOOK,
 
+    /** The last phase of a stop or a guarded job, in which etcd may stay down until it is started explicitly. */
+    STOPPED,
+
     /** Remove a member from the cluster. */
     REMOVE,
 
@@ -65,10 +68,13 @@ public enum Phase implements WireEnum {
      */
     CLEANUP;
 
-    /**
-     * The last phase of a stop or a guarded job, in which etcd may stay down until it is started explicitly. It shares
-     * its value with {@link #HOOK}, because agents of version 0.4.0 write that value and reject a record with a new
-     * one.
-     */
-    public static final Phase STOPPED = HOOK;
+    /** Returns the phase in the disruption record. Agents of version 0.4.0 know {@link #STOPPED} as {@link #HOOK}. */
+    public Phase toRecorded() {
+        return this == STOPPED ? HOOK : this;
+    }
+
+    /** Reverses {@link #toRecorded} for an operation of this kind. */
+    public Phase fromRecorded(OperationKind kind) {
+        return this == HOOK && kind.needsExplicitStart() ? STOPPED : this;
+    }
 }

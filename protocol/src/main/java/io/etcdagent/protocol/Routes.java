@@ -2,6 +2,7 @@ package io.etcdagent.protocol;
 
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
+import java.util.regex.Pattern;
 
 /** The API paths, headers and media types shared by client and server. */
 public final class Routes {
@@ -43,6 +44,12 @@ public final class Routes {
 
     /** The header with a client-chosen key. Repeating a POST with the same key has no additional effect. */
     public static final String IDEMPOTENCY_KEY = "Idempotency-Key";
+
+    /** The header in which a local client names the user who has run it through sudo. It is shown, and grants nothing. */
+    public static final String SUDO_USER = "Sudo-User";
+
+    /** The names that {@link #SUDO_USER} can have, including those of directory services. */
+    public static final Pattern USER_NAME = Pattern.compile("[\\w.@$\\\\-]{1,64}");
 
     public static final String JSON = "application/json";
 

@@ -129,10 +129,9 @@ public final class Main {
 
     public static void main(String[] arguments) {
         if (List.of(arguments).equals(List.of(StdioBridge.COMMAND))) {
+            AgentOptions options = new AgentOptions(System.getenv());
             StdioBridge.run(
-                    new AgentOptions(System.getenv()).defaultSocket(),
-                    System.in,
-                    new FileOutputStream(FileDescriptor.out));
+                    options.defaultSocket(), options.sudoUser(), System.in, new FileOutputStream(FileDescriptor.out));
             return;
         }
         StandardOutput output = new StandardOutput();

@@ -122,14 +122,7 @@ final class FailureGoldenIT {
             // reads at a time.
             cluster.runConcurrently(
                     survivor, "health", "health -o classic", "lock", "alarms list", "keys", "prefixes", "leases");
-            cluster.runConcurrently(
-                    survivor,
-                    "rollout status",
-                    "rollout history",
-                    "rollout watch",
-                    "users",
-                    "roles",
-                    "get /app/config");
+            cluster.runConcurrently(survivor, "rollout status", "rollout watch", "users", "roles", "get /app/config");
             cluster.run(survivor, "get /app/config --consistency=s");
             cluster.run(survivor, "accept-rollback");
             cluster.run(survivor, "restart");

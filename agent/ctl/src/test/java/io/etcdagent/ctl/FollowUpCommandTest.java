@@ -69,8 +69,7 @@ class FollowUpCommandTest extends CtlFixture {
                 "--it's a $(backup).db");
 
         assertEquals(
-                OperationRequest.of(OperationKind.REBUILD)
-                        .withBackup("--it's a $(backup).db")
+                OperationRequest.newCluster("--it's a $(backup).db")
                         .withAcceptLoss(List.of("MEMBERS"))
                         .withOverrides(List.of("intact-data", "no-alarm"))
                         .withReason("my reason")
@@ -97,7 +96,7 @@ class FollowUpCommandTest extends CtlFixture {
     @Test
     void rebuild_dryRun_printsRealCommandWithoutNames() throws Exception {
         assertEquals(
-                OperationRequest.of(OperationKind.REBUILD).withBackup("b.db").withAcceptLoss(List.of("MEMBERS")),
+                OperationRequest.newCluster("b.db").withAcceptLoss(List.of("MEMBERS")),
                 runFollowUp(
                         operationResponse(OperationState.REFUSED, ResponseFixtures.LOSS),
                         "restore",

@@ -29,12 +29,13 @@ final class HistoryCommandTest extends CtlFixture {
                 58_000,
                 1,
                 "Why. ".repeat(40),
+                null,
                 null);
         startAgent(json(new HistoryView("e1", ResponseFixtures.NOW.toString(), List.of(), List.of(incident))));
 
         CtlResult result = ctl("history");
 
-        assertEquals(0, assertOutContains("2026-11-23 03:00:00  58 s      no-quorum: e2, e3 (ongoing)\n", result));
+        assertEquals(0, assertOutContains("03:00:00    58 s            no-quorum: e2, e3 (ongoing)\n", result));
         assertTrue(result.out().lines().allMatch(line -> line.length() <= 80), result.out());
         assertOutContains("\"no-quorum\"", ctl("history", "-o", "json"));
     }

@@ -52,7 +52,8 @@ final class Normalizer implements UnaryOperator<String> {
     }
 
     private void addValueRules() {
-        addRule("(?m)^\\d{4}-\\d\\d-\\d\\d [\\d:]{8}  .{8}  ", "<time>  <duration>  ");
+        addRule("(?m)^[\\d-]{10} \\(UTC\\)\\n", "");
+        addRule("(?m)^[\\d:]{8} .{7}  .{8}  ", "<time>  <duration>  ");
         addRule("\\d{8}-\\d{6}-[0-9a-f]{8}", "<op-id>");
         addRule("\\d{4}-\\d\\d-\\d\\dT[\\d:.]+Z|\\d{8}T\\d{6}Z", "<time>");
         addRule("from \\d+ to \\d{10,}", "from <n> to <n>");
@@ -81,7 +82,9 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("etcd-3( and | or )etcd-2\\b(?! \\()", "etcd-2$1etcd-3");
         addRule("(?m)^(! +hook-runnable +etcd-3: .*\\n.*\\n)(! +hook-runnable +etcd-1: .*\\n.*\\n)", "$2$1");
         // Either of two equally healthy members may be chosen.
-        addRule("(move-leader .* to |snapshot of |matches that of )etcd-\\d( \\(<id-\\d>\\))?", "$1<member>");
+        addRule(
+                "(move-leader .* to |leadership transferred to |snapshot of |matches that of )etcd-\\d( \\(<id-\\d>\\))?",
+                "$1<member>");
         addRule("(?m)^(Last lines of the etcd log.*\\n)(  .*\\n)+", "$1  <etcd log>\n");
         addRule("(?m)^(  Log: +).*", "$1<etcd log>");
     }
@@ -94,9 +97,9 @@ final class Normalizer implements UnaryOperator<String> {
         // Whether a health check has seen a brief fault, and whether a busy machine has stalled the agent.
         addRule("(?m)^Last incident: .*\\n(    .*\\n)*", "");
         addRule("(?m)^<time>  <duration>  pause: .*\\n(    .*\\n)*", "");
-        addRule("(?m)^(  <elapsed>  (verify|catch-up|promote) .*\\n)(  <elapsed>  \\2 .*\\n)+", "$1");
-        addRule("(?mi)^  <elapsed>  (check|move-leader|defragment|remove|add) +(waiting|retrying).*\\n", "");
-        addRule("(?m)^  <elapsed>  (snapshot +received|bootstrap +staged) .*\\n", "");
+        addRule(
+                "(?m)^  (not ready yet:|etcd: |waiting for (?!the restart lock)|retrying:|received |staged |the member is healthy;).*\\n",
+                "");
         addRule("(?m)^  > etcd-.*\\n", "");
         addRule("(\\(reported by [^,]+), [^)]+ ago\\)", "$1, <age> ago)");
     }

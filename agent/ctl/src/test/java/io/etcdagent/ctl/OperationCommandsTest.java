@@ -12,6 +12,7 @@ import static io.etcdagent.protocol.client.FakeAgent.lines;
 import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
@@ -26,13 +27,13 @@ import org.junit.jupiter.api.Test;
 final class OperationCommandsTest extends CtlFixture {
 
     private static final Script ACCEPTED = json(202, operation(RESTART, RUNNING, Phase.QUEUE, ""));
-    private static final OperationEvent QUEUED = event(2, RESTART, RUNNING, Phase.QUEUE, "waiting for the lock");
+    private static final OperationEvent QUEUED = notable(2, Phase.QUEUE, "waiting for the lock");
     private static final OperationEvent STOPPING = event(4, RESTART, RUNNING, Phase.STOP, "stopping etcd");
     private static final OperationEvent FINISHED = event(60, RESTART, SUCCEEDED, Phase.CLEANUP, "Restarted.");
     private static final String PROGRESS = """
             Operation op-7 (restart) on etcd-1
-               2.2s  queue         waiting for the lock
-               4.4s  stop          stopping etcd
+              waiting for the lock
+            Stopping etcd.
             Restarted.
             """;
 
@@ -54,7 +55,14 @@ final class OperationCommandsTest extends CtlFixture {
                 STOPPING,
                 event(5, RESTART, RUNNING, Phase.CLEANUP, "removing"),
                 FINISHED);
-        startAgent(ACCEPTED, events, ACCEPTED, events, json(FINISHED.operation()), events);
+        startAgent(
+                ACCEPTED,
+                events,
+                ACCEPTED,
+                events,
+                json(new HistoryView("e1", ResponseFixtures.STARTED_AT, List.of(), List.of())),
+                json(FINISHED.operation()),
+                events);
 
         assertEquals(new CtlResult(0, PROGRESS, ""), ctl("restart"));
         assertEquals(6, ctl("restart", "-o", "json").out().lines().count());
@@ -68,9 +76,9 @@ final class OperationCommandsTest extends CtlFixture {
         startAgent(
                 ACCEPTED,
                 lines(
-                        new OperationEvent(5, ResponseFixtures.STARTED_AT, 0, waiting, null),
+                        new OperationEvent(5, ResponseFixtures.STARTED_AT, 0, waiting, null, true),
                         event(6, RESTART, RUNNING, Phase.CLEANUP, "removing"),
-                        event(7, RESTART, RUNNING, Phase.CLEANUP, "retrying"),
+                        notable(7, Phase.CLEANUP, "retrying"),
                         FINISHED));
 
         CtlResult result = ctl("restart");
@@ -167,12 +175,17 @@ final class OperationCommandsTest extends CtlFixture {
     void everyCommand_notReadOnly_acceptsYes() {
         Pattern readOnly = Pattern.compile(
                 "health|members|gates|diagnose|lock|history|keys|get|prefixes|watch|leases|users|roles|completion|help|version"
-                        + "|alarms( list)?|backup( list| verify)?|rollout( status| watch| history)?|(db|wal|reboot-lock)( .*)?");
+                        + "|alarms( list)?|backup( list| verify)?|rollout( status| watch)?|(db|wal|reboot-lock)( .*)?");
 
         commands()
                 .forEach((name, command) -> assertEquals(
                         !readOnly.matcher(name).matches(),
                         command.getCommandSpec().optionsMap().containsKey("--yes"),
                         name));
+    }
+
+    private static OperationEvent notable(long sequence, Phase phase, String message) {
+        return new OperationEvent(
+                sequence, ResponseFixtures.STARTED_AT, 0, operation(RESTART, RUNNING, phase, message), null, false);
     }
 }

@@ -78,7 +78,7 @@ class ProcessTest extends CtlFixture {
         Process process = start(Redirect.PIPE, "stop");
         try (BufferedReader out = process.inputReader(StandardCharsets.UTF_8)) {
             String line = out.readLine();
-            while (line != null && !line.contains("stopping etcd")) {
+            while (line != null && !line.contains("Stopping etcd")) {
                 line = out.readLine();
             }
             assertNotNull(line, "the event was not shown");

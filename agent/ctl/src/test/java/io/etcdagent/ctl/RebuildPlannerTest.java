@@ -144,6 +144,9 @@ class RebuildPlannerTest {
                     null,
                     false,
                     data,
+                    null,
+                    null,
+                    null,
                     null);
             return new Candidate(new NamedHost(name), health, dryRun, data);
         }
@@ -161,7 +164,7 @@ class RebuildPlannerTest {
         RebuildPlan plan = new RebuildPlanner(
                         Stream.of(hosts).map(Node::toCandidate).toList(),
                         absent,
-                        OperationRequest.of(OperationKind.REBUILD).withBackup(request.backup() ? "b.db" : null),
+                        OperationRequest.newCluster(request.backup() ? "b.db" : null),
                         request.givenUp())
                 .plan();
         if (!plan.obstacles().isEmpty()) {

@@ -71,7 +71,9 @@ final class RequestTest extends CtlFixture {
                                 .withSettleSeconds(2.5)
                                 .withAcceptLoss(List.of("etcd-1"))
                                 .withReason("test")),
-                arguments("restore --dry-run b.db", rebuild.withDryRun(true).withBackup("b.db")),
+                arguments(
+                        "restore --dry-run b.db",
+                        OperationRequest.newCluster("b.db").withDryRun(true)),
                 arguments(
                         "rebuild --accept-loss a,b --override intact-data --reason test",
                         rebuild.withAcceptLoss(List.of("a", "b"))

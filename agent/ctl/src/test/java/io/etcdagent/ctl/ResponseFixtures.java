@@ -93,6 +93,9 @@ final class ResponseFixtures {
                 null,
                 false,
                 null,
+                null,
+                null,
+                null,
                 null);
     }
 
@@ -115,11 +118,15 @@ final class ResponseFixtures {
                 targetCluster,
                 skipped,
                 null,
+                null,
+                null,
+                null,
                 null);
     }
 
     static OperationEvent event(long sequence, OperationKind kind, OperationState state, Phase phase, String message) {
-        return new OperationEvent(sequence, STARTED_AT, sequence * 1100, operation(kind, state, phase, message), null);
+        return new OperationEvent(
+                sequence, STARTED_AT, sequence * 1100, operation(kind, state, phase, message), null, true);
     }
 
     static RolloutMemberView member(

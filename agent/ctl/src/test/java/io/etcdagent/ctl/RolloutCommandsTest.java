@@ -19,11 +19,15 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HistoryEntry;
+import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RequestKind;
+import io.etcdagent.protocol.RequestOutcome;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -31,7 +35,6 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutView.UpgradeBackup;
 import io.etcdagent.protocol.RolloutView.UpgradeView;
-import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
@@ -238,9 +241,12 @@ final class RolloutCommandsTest extends CtlFixture {
                 .notes(List.of(text))
                 .members(List.of(member(1, RUNNING, Phase.STOP, text), member(2, FAILED, Phase.STOP, text)))
                 .build();
-        startAgent(json(rollout), json(new RolloutsView(List.of(rollout))));
+        String time = ResponseFixtures.STARTED_AT;
+        HistoryEntry entry = new HistoryEntry(
+                text, RequestKind.UPGRADE, text, RequestOutcome.PAUSED, text, text, time, null, 1, List.of());
+        startAgent(json(rollout), json(new HistoryView("e1", time, List.of(entry), List.of())));
 
-        for (CtlResult result : List.of(ctl("rollout"), ctl("rollout", "history"))) {
+        for (CtlResult result : List.of(ctl("rollout"), ctl("history"))) {
             assertEquals(0, assertOutContains("\\u001b]0;x\\u0007", result));
             assertFalse(result.out().contains("\u001b"), result.out());
         }

@@ -175,7 +175,6 @@ final class SharedClusterGoldenIT {
     void rollout_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("rollout");
         cluster.run(follower, "rollout");
-        cluster.run(follower, "rollout history");
 
         cluster.run(follower, "rolling-restart", "n");
         cluster.run(follower, "rolling-restart -y --members no-such-member");
@@ -215,7 +214,6 @@ final class SharedClusterGoldenIT {
         cluster.run(leader, "rollout resume");
         cluster.run(leader, "rollout pause");
         cluster.run(leader, "defragment --cluster -y --reason 'after compaction'");
-        cluster.run(leader, "rollout history");
         cluster.awaitIdle();
         cluster.run(follower, "upgrade latest --hook patch -y");
         cluster.comment("The first target is a downgrade, and the second is the current version.");

@@ -56,7 +56,7 @@ final class UsageGoldenTest extends CtlFixture {
             "rolling-restart --dry-run --detach",
             "rollout --reason test",
             "rollout watch --reason test",
-            "rollout history -y",
+            "rollout status -y",
             "rollout pause --dry-run",
             "rollout stop",
             "get 'a\\q'",

@@ -109,6 +109,7 @@ import io.etcdagent.daemon.operation.rollout.DefragmentScheduler;
 import io.etcdagent.daemon.operation.rollout.EndedRollouts;
 import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.daemon.operation.rollout.RolloutAuthorizer;
+import io.etcdagent.daemon.operation.rollout.RolloutHistory;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.operation.rollout.UpgradeSteps;
@@ -553,6 +554,7 @@ public final class Agent implements AutoCloseable {
                 time,
                 new EndedRollouts(
                         Optional.of(new AtomicFile(config.stateDirectory().resolve("ended-rollouts")))),
+                new RolloutHistory(config.stateDirectory().resolve("rollouts.json")),
                 new RolloutAuthorizer(host.clusterKey(), ledger, time),
                 new HostChecks(
                         cluster.sharedState(),

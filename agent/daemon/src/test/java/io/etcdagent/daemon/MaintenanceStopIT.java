@@ -55,7 +55,7 @@ final class MaintenanceStopIT {
         DisruptionView record = peer.client().lock().disruption();
         assertNotNull(record);
         assertEquals(stopId, record.operation());
-        assertEquals(Phase.HOOK, record.phase());
+        assertEquals(Phase.STOPPED, record.phase());
 
         // The request is refused rather than queued, because the operator would not expect a delayed restart.
         OperationView refusal = peer.awaitResult(peer.submit(OperationKind.RESTART));

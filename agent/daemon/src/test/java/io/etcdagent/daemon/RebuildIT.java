@@ -390,11 +390,10 @@ final class RebuildIT {
     }
 
     private OperationRequest rebuildRequest(@Nullable String backup) {
-        return OperationRequest.of(OperationKind.REBUILD)
+        return OperationRequest.newCluster(backup)
                 .withReason("a test")
                 .withAcceptLoss(List.of(second.name(), third.name()))
-                .withSettleSeconds(0.2)
-                .withBackup(backup);
+                .withSettleSeconds(0.2);
     }
 
     /** Retries, because an agent that has just started may still be running crash recovery. */

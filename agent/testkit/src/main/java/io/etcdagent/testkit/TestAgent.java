@@ -1,6 +1,7 @@
 package io.etcdagent.testkit;
 
 import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -230,7 +231,7 @@ public final class TestAgent {
         return submit(OperationRequest.of(kind)
                 .withReason("a test")
                 .withSettleSeconds(0.2)
-                .withAllowOutage(true));
+                .withAllowOutage(kind.allows(OperationField.ALLOW_OUTAGE)));
     }
 
     /** Starts an operation without waiting for it, and returns its ID. */

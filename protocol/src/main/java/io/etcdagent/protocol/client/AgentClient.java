@@ -135,7 +135,7 @@ public final class AgentClient {
         return get(Routes.OPERATIONS, OperationsView.class);
     }
 
-    /** Returns the node's operations and incidents. */
+    /** Returns the node's requests and incidents. */
     public HistoryView history() throws AgentException {
         return get(Routes.HISTORY, HistoryView.class);
     }
@@ -287,6 +287,7 @@ public final class AgentClient {
     /** Sends a request and checks the status and media type. The response body is left unread. */
     private Exchange send(ClassicHttpRequest request, byte[] json, String expectedType) throws AgentException {
         request.addHeader("Accept", expectedType + ", " + Routes.PROBLEM_JSON);
+        transport.sudoUser().ifPresent(user -> request.addHeader(Routes.SUDO_USER, user));
         Exchange exchange = new Exchange(transport, transport.connect(timeout), request, json);
         try {
             String actualType = exchange.mediaType();

@@ -2,6 +2,7 @@ package io.etcdagent.protocol.client;
 
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.time.Duration;
+import java.util.Optional;
 
 /** Opens connections to an agent. */
 public abstract sealed class Transport permits UnixSocketTransport, TlsTransport, SshTransport {
@@ -19,5 +20,10 @@ public abstract sealed class Transport permits UnixSocketTransport, TlsTransport
     /** Returns the reason to report if the agent closes the connection without responding. */
     Reason earlyCloseReason() {
         return Reason.CONNECTION_LOST;
+    }
+
+    /** Returns the user who has run this process through sudo, if that is of interest to the agent. */
+    Optional<String> sudoUser() {
+        return Optional.empty();
     }
 }

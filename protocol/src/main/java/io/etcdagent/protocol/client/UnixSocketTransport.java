@@ -1,5 +1,6 @@
 package io.etcdagent.protocol.client;
 
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.IOException;
 import java.net.BindException;
@@ -9,14 +10,27 @@ import java.net.UnixDomainSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Optional;
 
 /** Connects to the local agent over its Unix socket. */
 public final class UnixSocketTransport extends Transport {
 
     private final Path path;
+    private final Optional<String> sudoUser;
 
     public UnixSocketTransport(Path path) {
+        this(path, Optional.empty());
+    }
+
+    /** Creates a transport whose requests name the user who has run sudo. A name that the agent would ignore is left out. */
+    public UnixSocketTransport(Path path, Optional<String> sudoUser) {
         this.path = path;
+        this.sudoUser = sudoUser.filter(Routes.USER_NAME.asMatchPredicate());
+    }
+
+    @Override
+    Optional<String> sudoUser() {
+        return sudoUser;
     }
 
     @Override

@@ -90,7 +90,7 @@ class AgentClientTest {
     }
 
     private static OperationEvent event(long sequence, Phase phase) {
-        return new OperationEvent(sequence, TIME, sequence * 1000, operation(phase), null);
+        return new OperationEvent(sequence, TIME, sequence * 1000, operation(phase), null, true);
     }
 
     private static OperationView operation(Phase phase) {
@@ -111,6 +111,9 @@ class AgentClientTest {
                 null,
                 null,
                 false,
+                null,
+                null,
+                null,
                 null,
                 null);
     }

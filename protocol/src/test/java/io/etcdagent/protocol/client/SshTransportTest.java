@@ -15,6 +15,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -91,7 +92,7 @@ class SshTransportTest {
     void connect_noisyLoginAndNoAgent_reportsMissingSocket() throws IOException {
         Path greeting = directory.resolve("greeting");
         try (OutputStream out = Files.newOutputStream(greeting)) {
-            StdioBridge.run(directory.resolve("none.sock"), InputStream.nullInputStream(), out);
+            StdioBridge.run(directory.resolve("none.sock"), Optional.empty(), InputStream.nullInputStream(), out);
         }
         SshTransport transport = withScript("ssh://e1", "printf 'Welcome\\nback'; cat " + greeting);
 

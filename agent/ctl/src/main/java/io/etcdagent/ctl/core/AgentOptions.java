@@ -95,7 +95,7 @@ public final class AgentOptions {
             throw usage("To reach a remote agent, use --host, --cert, --key and --cacert without --socket.");
         }
         if (socket != null || (!hasRemoteOption && variable(HOST_VARIABLE).isEmpty())) {
-            Transport transport = new UnixSocketTransport(socket == null ? defaultSocket() : socket);
+            Transport transport = new UnixSocketTransport(socket == null ? defaultSocket() : socket, sudoUser());
             return List.of(new AgentHost(Optional.empty(), "This host", new AgentClient(transport, timeout)));
         }
         List<String> addresses = List.of(require(host, "--host", HOST_VARIABLE).split(",", -1));
@@ -146,6 +146,11 @@ public final class AgentOptions {
     }
 
     /** Returns the value of an environment variable. An empty value is treated as unset. */
+    /** Returns the login name of the user who has run this process through sudo; see sudo(8). */
+    public Optional<String> sudoUser() {
+        return variable("SUDO_USER");
+    }
+
     private Optional<String> variable(String name) {
         return Optional.ofNullable(environment.get(name)).filter(value -> !value.isEmpty());
     }

@@ -183,7 +183,7 @@ public final class EtcdAgentCtl {
 
     /** Returns what adapts the steps of the selected agent to this machine. A request must have been sent. */
     public RemoteSteps steps() {
-        return steps(Objects.requireNonNull(selected));
+        return steps(selected == null ? Objects.requireNonNull(hosts).get(0) : selected);
     }
 
     public RemoteSteps steps(AgentHost origin) {

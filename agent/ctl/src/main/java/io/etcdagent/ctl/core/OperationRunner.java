@@ -1,11 +1,10 @@
 package io.etcdagent.ctl.core;
 
+import io.etcdagent.ctl.core.ProgressPrinter.Level;
 import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Show;
-import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -25,12 +24,10 @@ import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
 import java.util.function.Function;
-import org.jspecify.annotations.Nullable;
 
 /** Starts operations on one host, and prints their progress and their result. */
 public final class OperationRunner {
@@ -76,7 +73,9 @@ public final class OperationRunner {
         for (Map.Entry<AgentHost, OperationView> entry : running.entrySet()) {
             OperationRunner runner = new OperationRunner(ctl, entry.getKey());
             try {
-                OperationView result = runner.follow(entry.getValue());
+                runner.printTitle(entry.getValue());
+                OperationView result =
+                        runner.follow(entry.getValue(), Level.MAIN_STEPS, EventFollower.RECONNECT_TIMEOUT);
                 runner.printResult(result);
                 results.add(ExitCode.of(result.state()));
             } catch (AgentException e) {
@@ -131,10 +130,14 @@ public final class OperationRunner {
             throws AgentException, CommandException, InterruptedException {
         OperationView operation = submit(request);
         if (operation.state() == OperationState.RUNNING) {
-            printTitle(operation);
-            operation = newFollower(operation)
-                    .follow(terminal, interruptNotice(operation), new EventPrinter(/* brief= */ true))
-                    .operation();
+            if (!request.dryRun()) {
+                printTitle(operation);
+            }
+            try (ProgressPrinter printer = new ProgressPrinter(ctl, request.dryRun() ? Level.PLAN : Level.MAIN_STEPS)) {
+                operation = newFollower(operation, printer::printStatus, EventFollower.RECONNECT_TIMEOUT)
+                        .follow(terminal, interruptNotice(operation), printer)
+                        .operation();
+            }
         } else if (ctl.isJson()) {
             // The operation finished immediately, so there are no events.
             terminal.print(ctl.toJsonLine(operation));
@@ -181,21 +184,30 @@ public final class OperationRunner {
                 : toNotice(plan).summary();
     }
 
-    /** Prints the requester, every step and the result of an operation. Waits for it if it is still running. */
-    public void printInFull(OperationView operation) throws AgentException, CommandException, InterruptedException {
+    /**
+     * Prints every step and the result of an operation. Waits for it if it is still running.
+     *
+     * @param latest whether no other operation has followed on its host. Otherwise its next steps are outdated, and left out
+     */
+    public void printInFull(OperationView operation, boolean latest)
+            throws AgentException, CommandException, InterruptedException {
         printTitle(operation);
-        if (!ctl.isJson()) {
-            terminal.print("  Requested at " + operation.startedAt() + " by " + operation.requestedBy());
+        OperationView first = follow(operation, Level.EVERYTHING, EventFollower.RECONNECT_TIMEOUT);
+        // The events end with the first result, which a boot or a later attempt may have replaced.
+        boolean replaced = operation.state() != OperationState.RUNNING
+                || (operation.kind().endsWithBoot() && operation.phase() == Phase.VERIFY);
+        OperationView result = replaced ? operation : first;
+        if (ctl.isJson()) {
+            return;
         }
-        OperationView result = newFollower(operation)
-                .follow(new EventPrinter(/* brief= */ false))
-                .operation();
-        // The events end with the first result, which a boot may have replaced.
-        printResult(
-                operation.kind().endsWithBoot()
-                                && Set.of(Phase.VERIFY, Phase.CLEANUP).contains(operation.phase())
-                        ? operation
-                        : result);
+        if (latest) {
+            terminal.print(formatResult(result, ctl.steps(host)));
+        } else {
+            Notice notice = toNotice(result);
+            terminal.print(NoticeLayout.format(
+                    new Notice(notice.summary(), notice.details(), List.of()), color(result.state())));
+            terminal.print(NoticeLayout.formatFailedGates(result.gates()));
+        }
     }
 
     /** Runs an operation without printing anything. */
@@ -208,37 +220,23 @@ public final class OperationRunner {
     public OperationView awaitQuietly(OperationView operation)
             throws AgentException, CommandException, InterruptedException {
         return operation.state() == OperationState.RUNNING
-                ? newFollower(operation).follow(event -> {}).operation()
+                ? newFollower(operation, terminal::printError, EventFollower.RECONNECT_TIMEOUT)
+                        .follow(event -> {})
+                        .operation()
                 : operation;
     }
 
-    /** Prints the progress of an operation that is a step of a procedure, and returns its final state. */
-    private OperationView follow(OperationView operation)
-            throws AgentException, CommandException, InterruptedException {
-        printTitle(operation);
-        return newFollower(operation)
-                .follow(new EventPrinter(/* brief= */ true))
-                .operation();
-    }
-
-    /**
-     * Like {@link #follow}, but only the output of programs stays on the screen. A terminal also shows the current
-     * step.
-     */
+    /** Follows a step of a procedure to its final state. Only the output of programs stays on the screen. */
     public OperationView followBriefly(OperationView operation, Duration reconnectTimeout)
             throws AgentException, CommandException, InterruptedException {
-        EventPrinter printer = new EventPrinter(/* brief= */ true);
-        try (ProgressLine progress = new ProgressLine(terminal)) {
-            return newFollower(operation, reconnectTimeout)
-                    .follow(event -> {
-                        if (ctl.isJson() || event.output() != null) {
-                            progress.clear();
-                            printer.accept(event);
-                        } else {
-                            String line = "  " + event.operation().message();
-                            progress.show(line.substring(0, Math.min(line.length(), ctl.columns() - 1)));
-                        }
-                    })
+        return follow(operation, Level.NOTHING, reconnectTimeout);
+    }
+
+    private OperationView follow(OperationView operation, Level level, Duration reconnectTimeout)
+            throws AgentException, CommandException, InterruptedException {
+        try (ProgressPrinter printer = new ProgressPrinter(ctl, level)) {
+            return newFollower(operation, printer::printStatus, reconnectTimeout)
+                    .follow(printer)
                     .operation();
         }
     }
@@ -304,16 +302,13 @@ public final class OperationRunner {
         }
     }
 
-    private EventFollower<OperationEvent> newFollower(OperationView operation) {
-        return newFollower(operation, EventFollower.RECONNECT_TIMEOUT);
-    }
-
-    private EventFollower<OperationEvent> newFollower(OperationView operation, Duration reconnectTimeout) {
+    private EventFollower<OperationEvent> newFollower(
+            OperationView operation, Consumer<String> statusListener, Duration reconnectTimeout) {
         AgentClient agent = host.client();
         return new EventFollower<>(
                 () -> agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT),
                 event -> event.operation().state() != OperationState.RUNNING,
-                terminal::printError,
+                statusListener,
                 reconnectTimeout,
                 ctl.steps(host));
     }
@@ -354,53 +349,5 @@ public final class OperationRunner {
             case REFUSED, CANCELED -> Color.YELLOW;
             case FAILED -> Color.RED;
         };
-    }
-
-    /** Prints events, skipping the duplicates that the agent replays after a reconnect. */
-    private final class EventPrinter implements Consumer<OperationEvent> {
-
-        private final boolean brief;
-        private @Nullable OperationEvent previous;
-        private String previousText = "";
-
-        EventPrinter(boolean brief) {
-            this.brief = brief;
-        }
-
-        @Override
-        public void accept(OperationEvent event) {
-            if (previous != null && previous.sequence() >= event.sequence()) {
-                return;
-            }
-            OperationView operation = event.operation();
-            if (ctl.isJson()) {
-                terminal.print(ctl.toJsonLine(event));
-            } else if (operation.state() == OperationState.RUNNING) {
-                // The final event is skipped here because it is printed separately as the result.
-                printProgress(event);
-            }
-            previous = event;
-        }
-
-        private void printProgress(OperationEvent event) {
-            String output = event.output();
-            if (output != null) {
-                terminal.print(format(event, output));
-                return;
-            }
-            OperationView operation = event.operation();
-            Optional<String> text = brief ? BriefProgress.describe(event, previous) : Optional.of(operation.message());
-            boolean samePhase = previous != null && previous.operation().phase() == operation.phase();
-            if (text.isPresent() && !(samePhase && text.get().equals(previousText))) {
-                terminal.print(format(event, text.get()));
-            }
-            previousText = text.orElse(operation.message());
-        }
-
-        private static String format(OperationEvent event, String text) {
-            String elapsed = "%7s".formatted(Durations.formatCompact(Duration.ofMillis(event.elapsedMillis())));
-            String phase = "%-12s".formatted(event.operation().phase().wireName());
-            return Color.FAINT.apply(elapsed) + "  " + Color.BOLD.apply(phase) + "  " + text;
-        }
     }
 }

@@ -36,6 +36,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -79,7 +80,8 @@ public final class RebuildScreen implements Operator {
         List<Host> remoteHosts = hosts.stream()
                 .<Host>map(host -> new RemoteHost(ctl, host, survey))
                 .toList();
-        return new ClusterRebuild(remoteHosts, this, request, givenUp);
+        return new ClusterRebuild(
+                remoteHosts, this, request.withRequestId(UUID.randomUUID().toString()), givenUp);
     }
 
     public ExitCode run(Optional<String> givenUp) throws CommandException, IOException, InterruptedException {

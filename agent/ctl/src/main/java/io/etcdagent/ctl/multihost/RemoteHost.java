@@ -16,6 +16,7 @@ import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentProtocolException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
+import java.net.HttpURLConnection;
 import java.time.Duration;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -97,7 +98,10 @@ final class RemoteHost implements Host {
                 failure instanceof CommandException e ? e.notice() : Notice.of(String.valueOf(failure.getMessage()));
         // The summary of a refusal says that nothing was changed, which is true only for this host.
         List<String> details = cause.details().isEmpty() ? List.of(cause.summary()) : cause.details();
-        if (failure instanceof AgentProtocolException) {
+        if (failure instanceof AgentProtocolException
+                || (failure instanceof AgentProblemException e
+                        && e.problem().status() == HttpURLConnection.HTTP_BAD_REQUEST
+                        && e.problem().notice() == null)) {
             details = List.of(cause.summary(), "Check that etcd-agent and etcd-agentctl are the same version.");
         }
         return new HostException(

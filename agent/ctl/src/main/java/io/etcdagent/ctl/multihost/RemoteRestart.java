@@ -172,7 +172,13 @@ final class RemoteRestart implements ClusterRestart.Login {
         OperationRequest restart = task.options();
         List<String> arguments = new ArrayList<>(List.of("restart"));
         if (task.reboot()) {
-            arguments.addAll(List.of("--reboot", "--yes", "--request-id=" + restart.requestId()));
+            arguments.addAll(List.of("--reboot", "--yes"));
+        }
+        // Version 0.4.0 lacks the option, and this may be the very command that upgrades it.
+        if (task.reboot()
+                || agents.stream()
+                        .noneMatch(agent -> agent.node().agentVersion().startsWith("0.4."))) {
+            arguments.add("--request-id=" + restart.requestId());
         }
         if (restart.ifRequired()) {
             arguments.add("--if-required");

@@ -165,7 +165,8 @@ public final class LockCommands {
             case RESTART -> "is being restarted";
             case START -> "is being started";
             case REBOOT_LOCK, STOP_FOR_REBOOT -> "holds the reboot lock";
-            case RECOVER, REBUILD -> "is being replaced";
+            case RECOVER, REBUILD, RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
+                "is being replaced";
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not respond";
             case JOIN -> "is joining the cluster";
             case LEAVE -> "is leaving the cluster";

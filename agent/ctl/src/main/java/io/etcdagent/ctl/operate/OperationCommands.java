@@ -1,7 +1,5 @@
 package io.etcdagent.ctl.operate;
 
-import static io.etcdagent.ctl.terminal.Text.formatMember;
-
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
@@ -12,6 +10,8 @@ import io.etcdagent.ctl.multihost.RebuildScreen;
 import io.etcdagent.ctl.multihost.RestartScreen;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.Text;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -21,7 +21,9 @@ import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
 import java.io.IOException;
+import java.net.HttpURLConnection;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -108,7 +110,7 @@ public final class OperationCommands {
         @Mixin
         private final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
-        /** Set by the client that has logged in to this host, so that it can find the result after the boot. */
+        /** Set by the client that has logged in to this host, to find the result after a boot and for the history. */
         @Option(names = "--request-id", hidden = true)
         private @Nullable String requestId;
 
@@ -301,8 +303,7 @@ public final class OperationCommands {
         }
 
         private static String confirmationPrompt(OperationView plan) {
-            return "The old data will be moved aside, not deleted. Replace "
-                    + formatMember(plan.memberName(), plan.memberId()) + "?";
+            return "The old data will be moved aside, not deleted. Replace " + plan.memberName() + "?";
         }
     }
 
@@ -318,8 +319,9 @@ public final class OperationCommands {
 
         ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup, @Nullable String cluster)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request =
-                    request(OperationKind.REBUILD).withBackup(backup).withDryRun(dryRun);
+            OperationRequest request = request(backup == null ? OperationKind.REBUILD : OperationKind.RESTORE)
+                    .withBackup(backup)
+                    .withDryRun(dryRun);
             RebuildScreen screen = new RebuildScreen(ctl, request);
             if (ctl.hosts().size() > 1) {
                 return screen.run(Optional.ofNullable(cluster));
@@ -420,8 +422,32 @@ public final class OperationCommands {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(
-                    ctl.agent().cancelOperation(id), operation -> OperationRunner.formatResult(operation, ctl.steps()));
+            return ctl.print(cancel(ctl), operation -> OperationRunner.formatResult(operation, ctl.steps()));
+        }
+
+        /** Cancels the operation with the ID, or else the latest one of the request that the history shows under it. */
+        private OperationView cancel(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            try {
+                return ctl.agent().cancelOperation(id);
+            } catch (AgentProblemException e) {
+                if (e.problem().status() != HttpURLConnection.HTTP_NOT_FOUND) {
+                    throw e;
+                }
+                HistoryEntry request = ctl.agent().history().requests().stream()
+                        .filter(entry -> HistoryEntry.matches(entry.id(), id))
+                        .findFirst()
+                        .orElseThrow(() -> e);
+                if (request.kind().isRollout()) {
+                    Notice notice = request.endedAt() == null
+                            ? Notice.of(id + " is a rollout.")
+                                    .withNext(NextStep.here("To abort it", Call.of(Call.Kind.ABORT_ROLLOUT)))
+                            : Notice.of("The rollout " + id + " has already ended.");
+                    throw new CommandException(ExitCode.REFUSED, ctl.steps().apply(notice), e);
+                }
+                return ctl.agent()
+                        .cancelOperation(Objects.requireNonNull(
+                                request.parts().get(request.parts().size() - 1).operationId()));
+            }
         }
     }
 }

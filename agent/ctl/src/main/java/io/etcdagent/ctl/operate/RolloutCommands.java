@@ -11,7 +11,7 @@ import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.LiveScreen;
 import io.etcdagent.ctl.terminal.Terminal;
-import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -190,7 +190,7 @@ public final class RolloutCommands {
 
     @Command(
             name = "rollout",
-            synopsisSubcommandLabel = "[status|watch|pause|resume|abort|history]",
+            synopsisSubcommandLabel = "[status|watch|pause|resume|abort]",
             description = {
                 "Watch or control a cluster-wide operation",
                 "A rollout is a rolling restart, an upgrade or a defragmentation of all members. These commands work on any node."
@@ -204,8 +204,7 @@ public final class RolloutCommands {
                     .addSubcommand(new RolloutWatchCommand())
                     .addSubcommand(new RolloutPauseCommand())
                     .addSubcommand(new RolloutResumeCommand())
-                    .addSubcommand(new RolloutAbortCommand())
-                    .addSubcommand(new RolloutHistoryCommand());
+                    .addSubcommand(new RolloutAbortCommand());
         }
 
         @Override
@@ -251,7 +250,11 @@ public final class RolloutCommands {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             AgentClient agent = ctl.agent();
             String rolloutId = agent.rollout().id();
-            return show(ctl, change(agent, new RolloutChangeRequest(rolloutId, reason.text())));
+            RolloutView changed = change(agent, new RolloutChangeRequest(rolloutId, reason.text()));
+            // The step that rolls back an upgrade begins with the abort, which must not suggest going on with it.
+            return changed.state() == RolloutState.ABORTED && changed.upgrade() != null
+                    ? ctl.print(changed, RolloutFormatter::formatSummary)
+                    : show(ctl, changed);
         }
 
         abstract RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException;
@@ -290,18 +293,6 @@ public final class RolloutCommands {
         @Override
         RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException {
             return agent.abortRollout(request);
-        }
-    }
-
-    @Command(
-            name = "history",
-            description = "List the last 10 rollouts, latest first",
-            footer = "  etcd-agentctl rollout history")
-    static final class RolloutHistoryCommand implements ClusterCommand {
-
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(ctl.agent().rollouts(), history -> RolloutFormatter.formatHistory(history, ctl.now()));
         }
     }
 
@@ -385,7 +376,8 @@ public final class RolloutCommands {
             throw new CommandException(
                     ExitCode.FAILED,
                     Notice.of("Rollout " + initialState.id() + " has finished and was replaced by " + result.id() + ".")
-                            .withNext(NextStep.here("To see its result", Show.ROLLOUT_HISTORY)));
+                            .withNext(NextStep.here(
+                                    "To see its result", Call.of(Call.Kind.SHOW_OPERATION, initialState.id()))));
         }
         if (!ctl.isJson()) {
             printHookOutput(ctl, result);

@@ -30,7 +30,6 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutView.UpgradeBackup;
 import io.etcdagent.protocol.RolloutView.UpgradeView;
-import io.etcdagent.protocol.RolloutsView;
 import java.math.BigDecimal;
 import java.time.Instant;
 import java.time.format.DateTimeParseException;
@@ -229,27 +228,6 @@ public final class RolloutFormatter {
         List<String> lines = new ArrayList<>(formatSummary(rollout));
         lines.addAll(formatFooter(rollout, remote));
         return lines;
-    }
-
-    static List<String> formatHistory(RolloutsView history, Instant now) {
-        if (history.rollouts().isEmpty()) {
-            return List.of("No rollouts have run in this cluster.");
-        }
-        Table table = new Table("ID", "KIND", "STATE", "PROGRESS", "REQUESTED BY", "STARTED", "DURATION", "REASON");
-        for (RolloutView rollout : history.rollouts()) {
-            table.addRow(
-                    rollout.id(),
-                    rollout.kind().wireName(),
-                    color(rollout.state()).apply(rollout.state().wireName()),
-                    formatProgress(rollout),
-                    rollout.requestedBy(),
-                    rollout.createdAt(),
-                    Text.elapsed(rollout.createdAt(), rollout.endedAt(), now)
-                            .map(Durations::formatCompact)
-                            .orElse("-"),
-                    rollout.reason());
-        }
-        return table.lines();
     }
 
     /** Returns a string such as {@code 1 of 3 members restarted, 1 failed}. The total excludes skipped members. */

@@ -10,7 +10,6 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
-import io.etcdagent.protocol.RebuildStep;
 import io.etcdagent.protocol.SourceContents;
 import io.etcdagent.protocol.SourceDetails;
 import java.io.IOException;
@@ -179,10 +178,8 @@ public final class ClusterRebuild {
     }
 
     private List<Obstacle> checkJoins(RebuildPlan plan, SourceContents contents) throws InterruptedException {
-        OperationRequest check = request.derive(OperationKind.REBUILD)
-                .withStep(RebuildStep.CHECK_JOIN)
-                .withContents(contents)
-                .withDryRun(true);
+        OperationRequest check =
+                request.derive(OperationKind.CHECK_JOIN).withContents(contents).withDryRun(true);
         return requireOfAll(hostsOf(plan.others()), host -> check, "could not join the new cluster");
     }
 
@@ -206,7 +203,7 @@ public final class ClusterRebuild {
         }
         operator.showProgress("Creating the new cluster on " + source.host().name() + ".");
         try {
-            OperationView commit = source.host().submit(rebuild.withStep(RebuildStep.COMMIT));
+            OperationView commit = source.host().submit(rebuild.withPrepared(true));
             operator.onPointOfNoReturn();
             keepShellSteps(source.host(), awaitSuccess(source.host(), commit, "has not completed the new cluster"));
         } catch (HostException e) {
@@ -225,7 +222,10 @@ public final class ClusterRebuild {
         operator.showProgress("Preparing the new cluster on " + source.host().name() + ". Nothing is stopped yet.");
         SourceView staged;
         try {
-            staged = require(source.host(), rebuild.withStep(RebuildStep.PREPARE), "cannot prepare the new cluster")
+            staged = require(
+                            source.host(),
+                            rebuild.withKind(OperationKind.PREPARE_REBUILD),
+                            "cannot prepare the new cluster")
                     .source();
         } catch (HostException e) {
             return List.of(e.obstacle());
@@ -244,7 +244,7 @@ public final class ClusterRebuild {
             return List.of();
         }
         operator.showProgress("Stopping " + describe(others) + ".");
-        OperationRequest stop = request.derive(OperationKind.STOP)
+        OperationRequest stop = request.derive(OperationKind.STOP_FOR_REBUILD)
                 .withAcceptLoss(consent)
                 .withBackup(request.backup())
                 .withMember(plan.source().orElseThrow().name());
@@ -277,11 +277,10 @@ public final class ClusterRebuild {
     private List<Obstacle> releaseAll(List<Candidate> selected, boolean start) throws InterruptedException {
         Map<Host, OperationRequest> releases = new HashMap<>();
         for (Candidate candidate : selected) {
-            RebuildStep step = start && candidate.shouldRun() ? RebuildStep.RELEASE_AND_START : RebuildStep.RELEASE;
             releases.put(
                     candidate.host(),
-                    request.derive(OperationKind.REBUILD)
-                            .withStep(step)
+                    request.derive(OperationKind.RELEASE)
+                            .withStartEtcd(start && candidate.shouldRun())
                             .withCluster(candidate.clusterId().orElse(null)));
         }
         return requireOfAll(

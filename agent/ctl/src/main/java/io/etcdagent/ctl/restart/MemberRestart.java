@@ -4,6 +4,7 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
@@ -88,19 +89,24 @@ public record MemberRestart(RestartTask task, Agent agent, Machine machine, Cons
     }
 
     private ExitCode fail(String failure) throws CommandException, InterruptedException {
-        start();
+        // The agent would reject a control character, such as one in the program's path, and with it the start.
+        start(task.request(OperationKind.START).withFailure(failure.replaceAll("\\p{Cc}", "?")));
         agent.showFailure(Notice.of(task.reboot() ? failure + " " + name() + " was not rebooted." : failure));
         return ExitCode.FAILED;
     }
 
     private ExitCode start() throws CommandException, InterruptedException {
-        OperationView start = agent.runPatiently(task.request(OperationKind.START));
+        return start(task.request(OperationKind.START));
+    }
+
+    private ExitCode start(OperationRequest request) throws CommandException, InterruptedException {
+        OperationView start = agent.runPatiently(request);
         // An agent that restarts right after it has accepted the request, as after an upgrade, keeps the member
         // stopped.
         for (int attempt = 1;
                 attempt < MAX_START_ATTEMPTS && start.state() == OperationState.FAILED && start.phase() == Phase.QUEUE;
                 attempt++) {
-            start = agent.runPatiently(task.request(OperationKind.START));
+            start = agent.runPatiently(request);
         }
         agent.showResult(start);
         return start.state() == OperationState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;

@@ -25,7 +25,13 @@ public record RestartTask(OperationRequest options, List<String> command, boolea
     OperationRequest request(OperationKind kind) {
         return options.derive(kind)
                 .withAllowOutage(options.allowOutage())
+                .withProgram(kind == OperationKind.STOP_FOR_COMMAND ? program() : null)
                 .withIfRequired(options.ifRequired() && kind == OperationKind.STOP_FOR_REBOOT);
+    }
+
+    private String program() {
+        String path = command.get(0);
+        return path.substring(path.lastIndexOf('/') + 1);
     }
 
     boolean includes(OperationView operation) {

@@ -4,44 +4,36 @@ import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
-import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
-import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProtocolException;
 import java.time.Duration;
-import java.time.Instant;
-import java.util.Collection;
-import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** Shows the incidents and operations of one or more hosts, or the steps of one operation. */
+/** Shows the requests and incidents of one or more hosts, or the parts of one request. */
 @Command(
         description = {
-            "Show past incidents and operations, or one operation",
-            "Lists the last 100 incidents that this host has seen and its last 50 operations, oldest first. Planned"
-                    + " maintenance is no incident. With a list in --host, shows one timeline for all. With an ID,"
-                    + " shows the requester and every step, including the output of the hook for those who may read it."
+            "Show what was done and what went wrong",
+            "Lists this host's requests, the rollouts, and the incidents that this host has seen, oldest first. A request has succeeded unless its line says otherwise."
+                    + " Dry runs and skipped restarts are left out, and work that goes as planned is no incident. With a list in --host, shows one timeline for all.",
+            "With an ID, shows who has asked, and the parts of that request. The ID of a part also shows its steps, and the output of its hook to those who may read it."
         },
         footer = {
             "  etcd-agentctl history",
             "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 history",
-            "  etcd-agentctl history 20261123-030000-0a1b2c3d",
+            "  etcd-agentctl history 0a1b2c3d",
             "  etcd-agentctl history --last-failed"
         })
 public final class HistoryCommand implements Subcommand {
 
-    @Parameters(arity = "0..1", paramLabel = "ID", description = "The operation to show")
+    @Parameters(arity = "0..1", paramLabel = "ID", description = "An ID that this or another command has printed")
     private @Nullable String id;
 
     @Option(names = "--last-failed", description = "Show the latest operation that has failed")
@@ -49,56 +41,43 @@ public final class HistoryCommand implements Subcommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-        if (id != null || lastFailed) {
-            return showOperation(ctl);
+        if (id != null && (lastFailed || !id.matches("\\w[\\w.-]*"))) {
+            throw CommandException.usage(
+                    lastFailed ? "ID and --last-failed cannot be used together." : "'" + id + "' is not an ID.");
         }
-        if (ctl.hosts().size() > 1) {
-            return askAll(ctl);
-        }
-        Timeline.Source source = new Timeline.Source(ctl.host().client().history(), Duration.ZERO);
-        return ctl.print(source.history(), history -> Timeline.format(List.of(source), ctl.columns()));
-    }
-
-    private ExitCode showOperation(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-        Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
-        Optional<Map.Entry<AgentHost, OperationView>> latest =
-                Survey.askAll(ctl.hosts(), host -> findOperation(host.client()), failures).entrySet().stream()
-                        .flatMap(found -> found.getValue().stream().map(view -> Map.entry(found.getKey(), view)))
-                        .max(Comparator.comparing(
-                                found -> Instant.parse(found.getValue().startedAt())));
-        // Only one host knows an ID, but any that has not responded may have a later failure.
-        if (!failures.isEmpty() && (latest.isEmpty() || id == null)) {
-            throw failures.values().iterator().next();
-        }
-        Map.Entry<AgentHost, OperationView> found = latest.orElseThrow(
-                () -> new CommandException(ExitCode.FAILED, Notice.of("None of the last operations has failed.")));
-        new OperationRunner(ctl, found.getKey()).printInFull(found.getValue());
-        return ExitCode.OK;
-    }
-
-    private Optional<OperationView> findOperation(AgentClient agent) throws AgentException {
-        return id != null
-                ? Optional.of(agent.operation(id))
-                : agent.operations().operations().stream()
-                        .filter(operation -> operation.state() == OperationState.FAILED)
-                        .findFirst();
-    }
-
-    private static ExitCode askAll(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
-        Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
-        Collection<Timeline.Source> sources = Survey.askAll(
-                        ctl.hosts(), host -> Timeline.Source.of(host.client().history(), ctl.now()), failures)
-                .values();
-        if (ctl.isJson()) {
-            sources.forEach(source -> ctl.terminal().print(ctl.toJsonLine(source.history())));
-        } else if (!sources.isEmpty()) {
-            ctl.terminal().print(Timeline.format(sources, ctl.columns()));
-        }
-        failures.values()
-                .forEach(failure -> ctl.terminal().printError(failure.getMessage() + ". Its history is missing."));
+        Map<AgentHost, Timeline.Source> sources = readHistories(ctl);
         if (sources.isEmpty()) {
             return ExitCode.UNREACHABLE;
         }
-        return failures.isEmpty() ? ExitCode.OK : ExitCode.DEGRADED;
+        if (id != null) {
+            new RequestLookup(ctl, sources).show(id);
+        } else if (lastFailed) {
+            new RequestLookup(ctl, sources).showLastFailure();
+        } else if (!ctl.isJson()) {
+            ctl.terminal().print(Timeline.format(sources.values(), ctl.columns()));
+        } else if (ctl.hosts().size() > 1) {
+            sources.values().forEach(source -> ctl.terminal().print(ctl.toJsonLine(source.history())));
+        } else {
+            sources.values().forEach(source -> ctl.print(source.history(), history -> List.of()));
+        }
+        return sources.size() == ctl.hosts().size() ? ExitCode.OK : ExitCode.DEGRADED;
+    }
+
+    /** Asks the hosts. Those of a list that do not respond are reported, and left out. */
+    private static Map<AgentHost, Timeline.Source> readHistories(EtcdAgentCtl ctl)
+            throws AgentException, CommandException, InterruptedException {
+        if (ctl.hosts().size() == 1) {
+            return Map.of(ctl.host(), new Timeline.Source(ctl.agent().history(), Duration.ZERO));
+        }
+        Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
+        Map<AgentHost, Timeline.Source> sources = Survey.askAll(
+                ctl.hosts(), host -> Timeline.Source.of(host.client().history(), ctl.now()), failures);
+        failures.values()
+                .forEach(failure -> ctl.terminal()
+                        .printError(failure.getMessage() + ". Its history is missing."
+                                + (failure instanceof AgentProtocolException
+                                        ? " It may have another version of the agent."
+                                        : "")));
+        return sources;
     }
 }

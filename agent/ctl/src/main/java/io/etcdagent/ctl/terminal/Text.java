@@ -17,6 +17,13 @@ public final class Text {
         return text == null || text.isEmpty() ? "" : prefix + text;
     }
 
+    /** Gives a phrase a capital letter and a period. */
+    public static String toSentence(String phrase) {
+        return phrase.isEmpty() || phrase.endsWith(".")
+                ? phrase
+                : Character.toUpperCase(phrase.charAt(0)) + phrase.substring(1) + ".";
+    }
+
     /** Returns a member's name and ID, or only its ID if it has no name. */
     public static String formatMember(String name, String id) {
         if (name.isEmpty()) {

@@ -25,7 +25,8 @@ class TimelineTest {
                 28_000,
                 1,
                 diagnosis == null ? "e3 is silent." : "e3 is suspended.",
-                diagnosis);
+                diagnosis,
+                null);
     }
 
     private static Timeline.Source source(String host, int skewSeconds, Incident... incidents) {
@@ -43,11 +44,11 @@ class TimelineTest {
 
         assertEquals(
                 List.of(
-                        "START (UTC)          DURATION  EVENT",
-                        "2030-01-01 01:00:00  28 s      member-down: e3",
-                        "    e3 is suspended. Seen by e1, e3.",
-                        "2030-01-01 02:00:00  28 s      member-down: e3",
-                        "    e3 is silent. Seen by e1."),
+                        "2030-01-01 (UTC)",
+                        "01:00:00    28 s            member-down: e3",
+                        "          e3 is suspended. Seen by e1, e3.",
+                        "02:00:00    28 s            member-down: e3",
+                        "          e3 is silent. Seen by e1."),
                 lines.stream().map(line -> line.replaceAll("\\P{Print}", "")).toList());
     }
 
@@ -63,5 +64,51 @@ class TimelineTest {
                         last::toString);
             }
         }
+    }
+
+    private static Incident elections(String start, String end, List<String> members, Long... terms) {
+        return new Incident(
+                IncidentKind.ELECTION,
+                members,
+                "2030-01-01T" + start + "Z",
+                "2030-01-01T" + end + "Z",
+                0,
+                terms.length,
+                "Why.",
+                null,
+                List.of(terms));
+    }
+
+    @Test
+    void format_eachHostSawSomeElections_countsEachOnce() {
+        List<String> lines = Timeline.format(
+                List.of(
+                        source("e1", 0, elections("01:00:00", "01:00:00", List.of("e1"), 2L)),
+                        source("e2", 0, elections("01:00:02", "01:01:00", List.of("e1", "e2"), 3L, 2L)),
+                        source("e3", 0, elections("01:01:03", "01:02:00", List.of("e2", "e3"), 4L, 3L))),
+                80);
+
+        assertEquals(
+                List.of(
+                        "2030-01-01 (UTC)",
+                        "01:00:00       -            election: e1, e2, e3 (3 times)",
+                        "          Why. Until 2030-01-01 01:02:00. Seen by e1, e2, e3."),
+                lines.stream().map(line -> line.replaceAll("\\P{Print}", "")).toList());
+    }
+
+    @Test
+    void format_oneHostMissedFirstOfTwoOutages_joinsItsReportToTheSecond() {
+        List<String> lines = Timeline.format(
+                List.of(
+                        source("e1", 0, down("01:00:11", "process-frozen")),
+                        source("e3", 0, down("01:00:12", "process-frozen"), down("01:00:00", null))),
+                80);
+
+        assertEquals(
+                List.of("e3 is silent. Seen by e3.", "e3 is suspended. Seen by e1, e3."),
+                lines.stream()
+                        .filter(line -> line.startsWith(" "))
+                        .map(String::strip)
+                        .toList());
     }
 }

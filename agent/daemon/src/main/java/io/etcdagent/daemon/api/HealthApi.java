@@ -20,6 +20,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
@@ -179,7 +180,8 @@ public final class HealthApi implements AgentApi.Health {
         return new HistoryView(
                 services.localEtcd().host(),
                 time.timestamp(),
-                operations.list(),
+                HistoryEntry.merge(Stream.concat(operations.requests().stream(), reports.rollouts().requests().stream())
+                        .toList()),
                 reports.incidents().list());
     }
 

@@ -325,7 +325,8 @@ public record HealthReports(
             case RESTART -> "A restart is in progress.";
             case STOP, STOP_FOR_COMMAND, START, GUARD -> "A stop or start is in progress.";
             case REBOOT_LOCK, STOP_FOR_REBOOT -> "A reboot was requested.";
-            case RECOVER, REBUILD -> "The member is being replaced.";
+            case RECOVER, REBUILD, RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
+                "The member is being replaced.";
             case CLEAR_ALARM -> "The NOSPACE alarm is being cleared.";
             case DEFRAGMENT -> "A defragmentation is in progress or being verified.";
             case JOIN -> "The member is joining the cluster.";

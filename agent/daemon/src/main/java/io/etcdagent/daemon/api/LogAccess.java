@@ -48,7 +48,8 @@ final class LogAccess {
                         event.time(),
                         event.elapsedMillis(),
                         event.operation(),
-                        event.output() == null ? null : WITHHELD));
+                        event.output() == null ? null : WITHHELD,
+                        event.minor()));
             }
 
             @Override

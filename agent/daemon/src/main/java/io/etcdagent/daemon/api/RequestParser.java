@@ -10,9 +10,9 @@ import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.GuardRequest;
+import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.RebuildStep;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -41,6 +41,8 @@ final class RequestParser {
     /** The placeholder for the reason in the help text and the man pages. */
     private static final String REASON_PLACEHOLDER = "TEXT";
 
+    private static final String VERSION_HINT = " The client may be of another version than this agent.";
+
     private static final int MAX_NAMES = 64;
     private static final double MAX_SETTLE_SECONDS = (double) FieldRules.MAX_SETTLE_TIME.toSeconds();
 
@@ -51,68 +53,45 @@ final class RequestParser {
         require(
                 operation.kind() != OperationKind.REBOOT_LOCK,
                 "The kind reboot-lock is no longer supported. Request a restart with the hook \"reboot\", or enable etcd-agent-guard.service.");
+        checkFields(operation);
+        require(operation.dryRun() || operation.kind() != OperationKind.CHECK_JOIN, "check-join must be a dry run.");
+        require(!operation.dryRun() || operation.kind() != OperationKind.RELEASE, "A release cannot be a dry run.");
         checkReason(operation.reason());
         checkHook(operation.hook());
         require(
-                operation.requestId() == null || FieldRules.isId(operation.requestId()),
+                FieldRules.isId(operation.requestId()),
                 "\"requestId\" must be a short word of letters, digits and hyphens.");
-        checkIfRequired(
-                operation.ifRequired(),
-                operation.kind() == OperationKind.RESTART || operation.kind() == OperationKind.STOP_FOR_REBOOT,
-                operation.hook());
+        require(
+                FieldRules.isLine(operation.subject()) && FieldRules.isLine(operation.failure()),
+                "\"backup\", \"member\", \"program\" and \"failure\" must each be one line.");
+        checkIfRequired(operation.ifRequired(), /* isRestart= */ true, operation.hook());
         checkTargetVersion(operation.targetVersion(), operation.hook());
         checkSettleSeconds(operation.settleSeconds());
         // Whether the named gates can be overridden is checked later.
         checkOverrideReason(operation.overrides(), operation.reason());
         require(
-                operation.keepRevisions() == null
-                        || (operation.kind() == OperationKind.CLEAR_ALARM && operation.keepRevisions() >= 0),
-                "\"keepRevisions\" is only valid for clear-alarm and must not be negative.");
-        boolean isJoin = operation.kind() == OperationKind.JOIN;
-        require(
-                operation.kind() == OperationKind.REBUILD || operation.stopsForRebuild() || operation.backup() == null,
-                "\"backup\" is only valid for rebuild, and for the stop before one.");
-        require(
-                isJoin || operation.step() != null || operation.cluster() == null,
-                "\"cluster\" is only valid for join, and for a step of a rebuild.");
-        checkStep(operation);
+                operation.keepRevisions() == null || operation.keepRevisions() >= 0,
+                "\"keepRevisions\" must not be negative.");
         checkAcceptLoss(operation.acceptLoss());
-        require(
-                operation.acceptLoss() == null
-                        || operation.stopsForRebuild()
-                        || isJoin
-                        || operation.kind() == OperationKind.RECOVER
-                        || operation.kind() == OperationKind.REBUILD,
-                "\"acceptLoss\" is only valid for recover, join, rebuild and stop.");
         String endpoint = operation.endpoint();
-        require(isJoin == (endpoint != null), "\"endpoint\" is required for join, and only valid for join.");
         require(
                 endpoint == null
                         || (ENDPOINT.matcher(endpoint).matches()
                                 && EtcdSettings.parseUrl(endpoint).isPresent()),
                 "\"endpoint\" must be a client URL, such as https://10.0.0.1:2379.");
-        require(
-                operation.member() == null
-                        || operation.stopsForRebuild()
-                        || operation.kind() == OperationKind.REMOVE
-                        || operation.kind() == OperationKind.JOIN,
-                "\"member\" is only valid for remove and join, and for the stop before a rebuild.");
-        require(
-                operation.member() != null || operation.kind() != OperationKind.REMOVE,
-                "\"member\" is required for remove.");
         return operation;
     }
 
-    private static void checkStep(OperationRequest operation) throws ApiException {
-        RebuildStep step = operation.step();
-        boolean checksJoin = step == RebuildStep.CHECK_JOIN;
-        require(step == null || operation.kind() == OperationKind.REBUILD, "\"step\" is only valid for rebuild.");
-        require(
-                step == null || operation.dryRun() == checksJoin,
-                "The step check-join must be a dry run, and no other step can be.");
-        require(
-                checksJoin == (operation.contents() != null),
-                "\"contents\" is required for check-join, and only valid for that step.");
+    private static void checkFields(OperationRequest operation) throws ApiException {
+        OperationKind kind = operation.kind();
+        for (OperationField field : OperationField.values()) {
+            String name = '"' + field.jsonName() + '"';
+            if (field.isSetIn(operation)) {
+                require(kind.allows(field), name + " is not valid for " + kind.wireName() + "." + VERSION_HINT);
+            } else {
+                require(!kind.requires(field), name + " is required for " + kind.wireName() + ".");
+            }
+        }
     }
 
     private static void checkOverrideReason(@Nullable List<String> gates, @Nullable String reason) throws ApiException {
@@ -195,7 +174,7 @@ final class RequestParser {
             return Messages.readStrict(request.body().getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {
             throw ProblemType.BAD_REQUEST.toException(
-                    "Cannot parse the request body: " + e.getMessage() + ". Nothing was changed.");
+                    "Cannot parse the request body: " + e.getMessage() + "." + VERSION_HINT + " Nothing was changed.");
         }
     }
 

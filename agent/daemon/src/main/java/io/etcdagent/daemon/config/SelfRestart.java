@@ -80,7 +80,7 @@ public final class SelfRestart {
             // The operation's gates report this error.
             log.debug("Cannot read the state of {}: {}", unit.name(), e.getMessage());
         }
-        boolean movesData = kind.createsNewMember() || kind == OperationKind.LEAVE;
+        boolean movesData = kind.changesLocalMember() || kind.isPartOfRebuild();
         if (movesData && config.hasMemberChanged()) {
             request("etcd's settings changed after the agent started.");
         } else {

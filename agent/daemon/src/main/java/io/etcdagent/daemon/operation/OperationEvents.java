@@ -13,6 +13,7 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
+import io.etcdagent.protocol.OperationViewBuilder;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -69,26 +70,24 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         this.startNanos = time.nanos();
         this.previousElapsedMillis = 0;
         this.nextWaitingReport = time.after(Duration.ZERO);
-        this.view = new OperationView(
-                checkpoint.operationId(),
-                checkpoint.kind(),
-                checkpoint.memberId(),
-                memberName,
-                OperationState.RUNNING,
-                Phase.QUEUE,
-                "request accepted",
-                checkpoint.requestedBy(),
-                checkpoint.reason(),
-                time.timestamp(),
-                null,
-                List.of(),
-                null,
-                null,
-                null,
-                false,
-                null,
-                checkpoint.requestId());
-        publish();
+        this.view = OperationViewBuilder.builder()
+                .id(checkpoint.operationId())
+                .kind(checkpoint.kind())
+                .memberId(checkpoint.memberId())
+                .memberName(memberName)
+                .state(OperationState.RUNNING)
+                .phase(Phase.QUEUE)
+                .message("request accepted")
+                .requestedBy(checkpoint.requestedBy())
+                .reason(checkpoint.reason())
+                .startedAt(time.timestamp())
+                .gates(List.of())
+                .requestId(checkpoint.requestId())
+                .subject(checkpoint.subject())
+                .failure(checkpoint.failure())
+                .build();
+        logState();
+        publish(null, /* minor= */ true);
     }
 
     /** Continues the event sequence that a previous agent process saved. */
@@ -158,20 +157,35 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         source = newSource;
     }
 
-    public void enterPhase(Phase phase, String message) {
-        updateProgress(phase, message, List.of());
+    /** Announces a phase. A client decides which phases are worth a line. */
+    public synchronized void enterPhase(Phase phase, String message) {
+        updateProgress(phase, message, List.of(), /* minor= */ true);
     }
 
+    /** Reports what the operator should not miss, such as a warning or the cause of a delay. */
     @Override
     public synchronized void reportProgress(String message) {
-        updateProgress(view.phase(), message, List.of());
+        updateProgress(view.phase(), message, List.of(), /* minor= */ false);
+    }
+
+    /** Reports what is of interest only until the next event. */
+    public synchronized void reportMinor(String message) {
+        enterPhase(view.phase(), message);
+    }
+
+    /** Makes this operation stand for an earlier attempt too. The value is published with the next event. */
+    public synchronized void repeat(OperationView earlier) {
+        OperationView.Repetition attempts = earlier.attempts();
+        view = view.toBuilder()
+                .repetition(new OperationView.Repetition(attempts.count() + 1, attempts.since()))
+                .build();
     }
 
     /** Publishes a line of output. The line is not added to the view, which observers and etcd's clients can read. */
     synchronized void reportOutput(String program, String line) {
         String output = program + ": " + line;
         log.info("{} {}, {}", view.kind().wireName(), view.id(), output);
-        publish(output);
+        publish(output, /* minor= */ false);
     }
 
     /** Publishes an event immediately if the set of failing gates has changed, and otherwise every few seconds. */
@@ -186,64 +200,53 @@ public final class OperationEvents implements MemberStart.ProgressListener {
             String message = Gate.containsOnly(GateId.SETTLED, failedGates)
                     ? "the member is healthy; waiting for it to settle"
                     : "waiting for " + Gate.summary(failedGates);
-            updateProgress(view.phase(), message, failedGates);
+            updateProgress(view.phase(), message, failedGates, /* minor= */ true);
         }
     }
 
     public synchronized void complete(OperationResult result) {
 
-        update(view.phase(), result);
+        complete(view.phase(), result);
     }
 
     /** Publishes the result of crash recovery, which may have reached a later phase. */
     public void complete(Phase phase, OperationResult result) {
-        update(phase, result);
+        update(phase, result, /* minor= */ false);
     }
 
-    private void updateProgress(Phase phase, String message, List<GateView> gates) {
-        update(phase, OperationResult.of(OperationState.RUNNING, message).withGates(gates));
+    private void updateProgress(Phase phase, String message, List<GateView> gates, boolean minor) {
+        update(phase, OperationResult.of(OperationState.RUNNING, message).withGates(gates), minor);
     }
 
-    private synchronized void update(Phase phase, OperationResult status) {
+    private synchronized void update(Phase phase, OperationResult status, boolean minor) {
         String message = status.message();
         if (status.state() == view.state() && phase == view.phase() && message.equals(view.message())) {
             return;
         }
         boolean running = status.state() == OperationState.RUNNING;
-        view = new OperationView(
-                view.id(),
-                view.kind(),
-                view.memberId(),
-                view.memberName(),
-                status.state(),
-                phase,
-                message,
-                view.requestedBy(),
-                view.reason(),
-                view.startedAt(),
-                running ? null : time.timestamp(),
-                status.gates(),
-                status.space(),
-                running ? null : status.notice(),
-                targetCluster,
-                status.skipped(),
-                source,
-                view.requestId());
-        publish();
-    }
-
-    private void publish() {
+        view = view.toBuilder()
+                .state(status.state())
+                .phase(phase)
+                .message(message)
+                .endedAt(running ? null : time.timestamp())
+                .gates(status.gates())
+                .dbSize(status.space())
+                .notice(running ? null : status.notice())
+                .targetCluster(targetCluster)
+                .skipped(status.skipped())
+                .source(source)
+                .build();
         // Log and audit first. If the agent crashes before notifying the subscribers, they are notified after it
         // restarts.
         logState();
-        publish(null);
+        publish(null, minor);
     }
 
-    private void publish(@Nullable String output) {
+    private void publish(@Nullable String output, boolean minor) {
         heartbeat.recordProgress();
         long elapsedMillis = previousElapsedMillis + (time.nanos() - startNanos) / 1_000_000;
         long sequence = events.isEmpty() ? 1 : latestSequence() + 1;
-        OperationEvent event = new OperationEvent(sequence, time.timestamp(), elapsedMillis, view, output);
+        OperationEvent event = new OperationEvent(sequence, time.timestamp(), elapsedMillis, view, output, minor);
         events.add(event);
         if (events.size() > MAX_EVENTS) {
             events.removeFirst();

@@ -8,7 +8,6 @@ import io.etcdagent.daemon.operation.member.UnsafeStartException;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import java.util.Optional;
 import org.slf4j.Logger;
@@ -40,7 +39,8 @@ public abstract class ResumableOperation extends Operation {
             run.timerRenewal().disarm();
         }
         // Reading the record requires a quorum, which the cluster may have lost permanently. A rebuild writes none.
-        if (PhaseRules.mayHaveWrittenRecord(checkpoint.phase()) && checkpoint.kind() != OperationKind.REBUILD) {
+        if (PhaseRules.mayHaveWrittenRecord(checkpoint.phase())
+                && !checkpoint.kind().isPartOfRebuild()) {
             services.coordination().record().clearIfOwnedBy(run.id());
         }
         services.coordination().store().write(checkpoint.afterUndo(OperationState.FAILED));

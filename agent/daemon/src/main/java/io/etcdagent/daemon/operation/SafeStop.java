@@ -209,7 +209,7 @@ public final class SafeStop {
                 .map(MemberObservation::isLeader)
                 .orElse(false);
         if (!leader) {
-            run.reportProgress(node.memberName() + " is not the leader");
+            run.events().reportMinor(node.memberName() + " is not the leader");
             return;
         }
         LeadershipTransfer planned =

@@ -63,7 +63,8 @@ public record KubeadmSpelling(String host) implements Spelling {
         if (action instanceof Operate operate) {
             return switch (operate.request().kind()) {
                 case RECOVER, JOIN, LEAVE -> Optional.of(Runbook.KUBEADM_REPLACEMENT);
-                case REBUILD -> Optional.of(Runbook.KUBEADM_RESTORE);
+                case REBUILD, RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
+                    Optional.of(Runbook.KUBEADM_RESTORE);
                 case START, STOP, STOP_FOR_COMMAND, STOP_FOR_REBOOT, RESTART, GUARD, REBOOT_LOCK ->
                     operate.request().dryRun() || place.equals(Place.HOST_LIST)
                             ? Optional.of(Runbook.KUBEADM)

@@ -52,7 +52,7 @@ final class LogAccessTest {
     }
 
     private static OperationEvent outputEvent(String output) {
-        return new OperationEvent(2, Samples.TIME, 2, PROGRESS.operation(), output);
+        return new OperationEvent(2, Samples.TIME, 2, PROGRESS.operation(), output, true);
     }
 
     private String diagnosis(Role role) {

@@ -9,6 +9,8 @@ import io.etcdagent.daemon.api.OpenApiSpec.Node;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.OperationField;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.WireEnum;
@@ -166,7 +168,9 @@ class OpenApiTest {
             // A step is sent only as a NextStep.
             return types.stream()
                     .filter(type ->
-                            !Set.of(Step.class, Action.class, Place.class).contains(type.getNestHost()));
+                            !Set.of(Step.class, Action.class, Place.class).contains(type.getNestHost()))
+                    // These only describe the kinds.
+                    .filter(type -> type != OperationField.class && type != OperationKind.Trait.class);
         } catch (IOException | ClassNotFoundException e) {
             throw new AssertionError(e);
         }

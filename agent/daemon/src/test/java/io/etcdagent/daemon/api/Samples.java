@@ -162,6 +162,9 @@ public final class Samples {
                 null,
                 false,
                 null,
+                null,
+                null,
+                null,
                 null);
     }
 
@@ -171,7 +174,7 @@ public final class Samples {
     }
 
     public static OperationEvent event(long sequence, String message) {
-        return new OperationEvent(sequence, TIME, sequence, operation(OperationState.RUNNING, message), null);
+        return new OperationEvent(sequence, TIME, sequence, operation(OperationState.RUNNING, message), null, true);
     }
 
     public static RolloutView rollout(RolloutState state) {

@@ -647,7 +647,7 @@ public final class SimulatedHost {
         }
         Duration gateTimeout = scheduler.randomLogDuration(Duration.ofMinutes(1));
         int settleSeconds = scheduler.random().nextInt(3);
-        stopRequested |= kind == OperationKind.STOP;
+        stopRequested |= kind == OperationKind.STOP || kind == OperationKind.STOP_FOR_REBUILD;
         OperationRequest request = OperationRequest.of(kind)
                 .withSettleSeconds((double) settleSeconds)
                 .withHook(hook.orElse(null));

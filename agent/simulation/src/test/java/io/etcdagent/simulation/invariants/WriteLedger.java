@@ -231,7 +231,7 @@ final class WriteLedger {
 
         enterConsent(names, newData.writes());
         account.movedAside.ifPresent(oldData -> checkDiscarded(host, oldData, newData));
-        if (checkpoint.kind() == OperationKind.REBUILD) {
+        if (checkpoint.kind() == OperationKind.REBUILD || checkpoint.kind() == OperationKind.RESTORE) {
             checkRebuild(host, newData.writes(), names);
         }
         account.movedAside = Optional.empty();

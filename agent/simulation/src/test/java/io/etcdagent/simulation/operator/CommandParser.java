@@ -82,7 +82,7 @@ public final class CommandParser {
                 operation(request(OperationKind.JOIN)
                         .withMember(option("--replace"))
                         .withEndpoint(next()));
-            case "restore" -> operation(request(OperationKind.REBUILD).withBackup(next()));
+            case "restore" -> operation(request(OperationKind.RESTORE).withBackup(next()));
             case "rebuild" -> operation(request(OperationKind.REBUILD));
             default -> throw unknownCommand();
         };

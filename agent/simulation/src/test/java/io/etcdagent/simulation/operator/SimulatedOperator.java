@@ -315,6 +315,7 @@ public final class SimulatedOperator {
     private Output run(SimulatedHost host, Task task) {
         task.preparation().forEach(stop -> run(stop.host().orElseThrow(), stop));
         if (request(task, OperationKind.REBUILD)
+                .or(() -> request(task, OperationKind.RESTORE))
                 .map(OperationRequest::acceptLoss)
                 .isPresent()) {
             observer.beforeRebuild(keptWrites(task));
@@ -337,7 +338,9 @@ public final class SimulatedOperator {
         if (commands(task).get(0) instanceof Command.Backup) {
             return WriteSet.of(task.host().flatMap(SimulatedHost::data));
         }
-        OperationRequest rebuild = request(task, OperationKind.REBUILD).orElse(null);
+        OperationRequest rebuild = request(task, OperationKind.REBUILD)
+                .or(() -> request(task, OperationKind.RESTORE))
+                .orElse(null);
         if (rebuild == null) {
             return WriteSet.of(joinedCluster(task).or(this::chosenCluster).map(ServingCluster::data));
         }

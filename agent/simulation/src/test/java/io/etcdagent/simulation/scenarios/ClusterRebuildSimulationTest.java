@@ -14,9 +14,14 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.HistoryEntry;
+import io.etcdagent.protocol.HistoryView;
+import io.etcdagent.protocol.Incident;
+import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.RequestOutcome;
 import io.etcdagent.simulation.etcd.AcknowledgedWrite;
 import io.etcdagent.simulation.etcd.EtcdData;
 import io.etcdagent.simulation.host.Inventory;
@@ -28,6 +33,7 @@ import io.etcdagent.simulation.kernel.Statistics;
 import io.etcdagent.simulation.operator.Shell;
 import io.etcdagent.simulation.operator.SimulatedOperator;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumSet;
@@ -39,6 +45,7 @@ import java.util.OptionalLong;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -126,6 +133,36 @@ class ClusterRebuildSimulationTest {
                 repeatUntilComplete();
             }
             checkCluster();
+            if (faults == 0 && request.backup() != null) {
+                assertEquals(List.of("restore succeeded"), changesAndOutages());
+            }
+        }
+
+        /** Returns the merged requests that were not refused, latest first, and each host's outages and elections since. */
+        private List<String> changesAndOutages() throws Exception {
+            List<HistoryView> histories = new ArrayList<>();
+            for (SimulatedHost host : hosts) {
+                histories.add(host.call(api -> api.health().history()).orElseThrow());
+            }
+            List<HistoryEntry> changes =
+                    HistoryEntry.merge(histories.stream()
+                                    .flatMap(history -> history.requests().stream())
+                                    .toList())
+                            .stream()
+                            .filter(entry -> entry.outcome() != RequestOutcome.REFUSED)
+                            .toList();
+            Instant first = Instant.parse(changes.get(changes.size() - 1).startedAt());
+            Stream<Incident> outages = histories.stream()
+                    .flatMap(history -> history.incidents().stream())
+                    .filter(incident -> incident.kind() != IncidentKind.DEGRADED)
+                    .filter(incident -> incident.endedAt() == null
+                            || Instant.parse(incident.endedAt()).isAfter(first));
+            return Stream.concat(
+                            changes.stream()
+                                    .map(entry -> entry.kind().wireName() + " "
+                                            + entry.outcome().wireName()),
+                            outages.map(Incident::toString))
+                    .toList();
         }
 
         // ---- situations ----
@@ -144,7 +181,7 @@ class ClusterRebuildSimulationTest {
             if (random.nextInt(4) == 0) {
                 fixture.pick(hosts).copyFrom(host, path);
             }
-            request = request.withBackup(path);
+            request = OperationRequest.newCluster(path);
             scheduler.sleep(Duration.ofSeconds(5), "write after the backup");
         }
 
@@ -430,7 +467,7 @@ class ClusterRebuildSimulationTest {
                     host.wipeData();
                     schedule.fixture.submit(
                             host,
-                            OperationRequest.of(OperationKind.STOP)
+                            OperationRequest.of(OperationKind.STOP_FOR_REBUILD)
                                     .withAcceptLoss(names)
                                     .withMember(source.name()));
                     schedule.fixture.await(
@@ -485,7 +522,33 @@ class ClusterRebuildSimulationTest {
                 assertTrue(schedule.oldClusterServes());
             }
             assertEquals(Set.of(Status.REFUSED, Status.UNDONE), results);
+            assertEquals(Set.of("restore undone"), Set.copyOf(schedule.changesAndOutages()));
             schedule.checkCluster();
+        });
+    }
+
+    @Test
+    void history_clientDiesAfterStops_hasOutageAndOneRestoreOnceRepeated() {
+        Scheduler.runMany(2, scheduler -> {
+            Schedule schedule = new Schedule(scheduler);
+            schedule.takeBackup();
+            schedule.workstation.afterRequests(4 * schedule.hosts.size() - 2, () -> {
+                throw new SimulatedWorkstation.TurnedOffException();
+            });
+            assertEquals(Optional.empty(), schedule.workstation.run(schedule.request));
+            scheduler.sleep(Duration.ofMinutes(1), "the members stop");
+            assertEquals(List.of("restore unfinished"), schedule.changesAndOutages());
+
+            scheduler.sleep(Duration.ofMinutes(5), "nobody continues");
+            schedule.repeatUntilComplete();
+
+            List<String> history = schedule.changesAndOutages();
+            assertEquals(
+                    List.of("restore succeeded"),
+                    history.stream()
+                            .filter(line -> !line.startsWith("Incident"))
+                            .toList());
+            assertTrue(history.toString().contains("NO_QUORUM"), history::toString);
         });
     }
 }

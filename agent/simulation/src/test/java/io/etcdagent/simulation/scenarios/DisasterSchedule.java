@@ -58,8 +58,14 @@ import java.util.stream.Stream;
 final class DisasterSchedule {
 
     /** The operations that need no procedure of the client. {@link MaintenanceSimulationTest} runs the other two. */
-    static final List<OperationKind> OPERATION_KINDS = List.copyOf(
-            EnumSet.complementOf(EnumSet.of(OperationKind.STOP_FOR_COMMAND, OperationKind.STOP_FOR_REBOOT)));
+    static final List<OperationKind> OPERATION_KINDS = List.copyOf(EnumSet.complementOf(EnumSet.of(
+            OperationKind.STOP_FOR_COMMAND,
+            OperationKind.STOP_FOR_REBOOT,
+            OperationKind.RESTORE,
+            OperationKind.CHECK_JOIN,
+            OperationKind.PREPARE_REBUILD,
+            OperationKind.STOP_FOR_REBUILD,
+            OperationKind.RELEASE)));
 
     private static final List<Integer> CLUSTER_SIZES = List.of(1, 2, 3, 3, 3, 3, 5);
     private static final List<Fault> WEIGHTED_FAULTS = Stream.of(Fault.values())
@@ -331,6 +337,8 @@ final class DisasterSchedule {
             case RESTART, STOP, START, DEFRAGMENT, LEAVE -> runAsync(host, "etcd-agentctl " + kind.wireName());
             case STOP_FOR_COMMAND, STOP_FOR_REBOOT ->
                 throw new IllegalArgumentException("needs the client of MaintenanceSimulationTest");
+            case RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
+                throw new IllegalArgumentException("needs the backup or the client of ClusterRebuildSimulationTest");
             case REBOOT_LOCK -> terminals.start("reboot lock", () -> takeRebootLock(host));
             case GUARD -> {
                 Job job = pick(List.of(Job.values()));
@@ -424,7 +432,8 @@ final class DisasterSchedule {
         boolean held = host.checkpoints()
                 .storedCheckpoint()
                 .filter(checkpoint -> checkpoint.kind() == OperationKind.REBOOT_LOCK)
-                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.HOOK)
+                .filter(checkpoint ->
+                        checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOPPED)
                 .isPresent();
         statistics.record(OperationKind.REBOOT_LOCK.wireName(), held ? Outcome.SUCCEEDED : Outcome.REFUSED);
     }
@@ -439,7 +448,8 @@ final class DisasterSchedule {
                 .storedCheckpoint()
                 .filter(checkpoint ->
                         checkpoint.kind() == OperationKind.GUARD || checkpoint.kind() == OperationKind.REBOOT_LOCK)
-                .filter(checkpoint -> checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.HOOK)
+                .filter(checkpoint ->
+                        checkpoint.state() == OperationState.RUNNING && checkpoint.phase() == Phase.STOPPED)
                 .isPresent();
         invariants.beforeGuardedStop(host, recorded);
         if (recorded) {

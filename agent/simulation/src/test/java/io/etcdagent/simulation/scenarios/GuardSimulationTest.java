@@ -263,7 +263,7 @@ class GuardSimulationTest {
 
     /** The phase {@code CLEANUP} is the checkpoint after the verification. */
     @ParameterizedTest
-    @EnumSource(names = {"QUEUE", "RECORD", "HOOK", "CLEANUP"})
+    @EnumSource(names = {"QUEUE", "RECORD", "STOPPED", "CLEANUP"})
     @Tag("long")
     void restart_agentOrGuardKilledInPhase_preservesInvariants(Phase phase) {
         for (boolean killGuard : List.of(false, true)) {

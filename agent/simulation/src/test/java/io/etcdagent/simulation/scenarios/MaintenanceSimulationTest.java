@@ -492,7 +492,7 @@ class MaintenanceSimulationTest {
             SimulatedHost host = schedule.hosts.get(0);
             host.hooks().setBehavior(SimulatedHooks.Behavior.INSTALLS_NOTHING);
             schedule.fixture.submit(host, inHook ? schedule.installation(host) : schedule.request(OperationKind.STOP));
-            assertTrue(schedule.fixture.awaitPhase(host, Phase.HOOK));
+            assertTrue(schedule.fixture.awaitPhase(host, inHook ? Phase.HOOK : Phase.STOPPED));
             schedule.startEarly(host);
             host.wipeData();
             schedule.fixture.settle();

@@ -322,10 +322,11 @@ class OperationSimulationTest {
             ClusterId oldId = peer.data().orElseThrow().clusterId();
             run(
                     host,
-                    OperationRequest.of(OperationKind.REBUILD)
+                    OperationRequest.newCluster(backup.orElse(null))
                             .withAcceptLoss(
-                                    backup.isPresent() ? List.of("host1", "host2", "host3") : List.of("host2", "host3"))
-                            .withBackup(backup.orElse(null)),
+                                    backup.isPresent()
+                                            ? List.of("host1", "host2", "host3")
+                                            : List.of("host2", "host3")),
                     () -> voters().equals(List.of("host1")));
             assertNotEquals(oldId, data().clusterId());
         }

@@ -344,8 +344,9 @@ class RebuildSimulationTest {
     static void stopsForRebuildScenario(Scheduler scheduler) throws Exception {
         RepairFixture fixture = new RepairFixture(scheduler, 3, 5);
         List<String> names = fixture.hosts.stream().map(SimulatedHost::name).toList();
-        OperationRequest stop =
-                OperationRequest.of(OperationKind.STOP).withAcceptLoss(names).withBackup("verified.db");
+        OperationRequest stop = OperationRequest.of(OperationKind.STOP_FOR_REBUILD)
+                .withAcceptLoss(names)
+                .withBackup("verified.db");
         SimulatedHost source = fixture.hosts.get(0);
         List<SimulatedHost> others = fixture.hosts.subList(1, names.size());
         for (OperationRequest incomplete :

@@ -20,7 +20,10 @@ import io.etcdagent.simulation.host.SimulatedGuard;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Random;
 import java.util.function.BooleanSupplier;
@@ -46,6 +49,7 @@ public final class RepairFixture {
     public final SimulatedEtcd etcd;
     public final SimulatedClients clients;
     public final List<SimulatedHost> hosts;
+    private final Map<SimulatedHost, OperationView> lastSubmitted = new HashMap<>();
 
     /** Creates a cluster whose size is one of the given ones. */
     RepairFixture(Scheduler scheduler, int... sizes) {
@@ -92,17 +96,29 @@ public final class RepairFixture {
                 assertEquals(OperationKind.REBOOT_LOCK, operation.kind());
                 return Optional.of(operation.id());
             }
-            return host.call(api -> api.operations().start(request, Optional.empty(), OPERATOR))
-                    .map(OperationView::id);
+            Optional<OperationView> accepted =
+                    host.call(api -> api.operations().start(request, Optional.empty(), OPERATOR));
+            accepted.ifPresent(operation -> lastSubmitted.put(host, operation));
+            return accepted.map(OperationView::id);
         } catch (ApiException | RequestRefusedException e) {
             scheduler.record("rejected:", e);
             return Optional.empty();
         }
     }
 
-    /** Returns the latest operation of the host's agent. */
+    /** Returns the latest operation of the host's agent, which may be a dry run or a skipped one from {@link #submit}. */
     OperationView lastOperation(SimulatedHost host) throws ApiException, RequestRefusedException {
-        return host.call(api -> api.operations().operations().get(0)).orElseThrow();
+        OperationView submitted = lastSubmitted.get(host);
+        return host.call(api -> {
+                    List<OperationView> listed = api.operations().operations();
+                    if (submitted == null) {
+                        return listed.get(0);
+                    }
+                    boolean unlisted = listed.isEmpty()
+                            || Instant.parse(listed.get(0).startedAt()).isBefore(Instant.parse(submitted.startedAt()));
+                    return unlisted ? api.operations().operation(submitted.id()) : listed.get(0);
+                })
+                .orElseThrow();
     }
 
     /** Waits until the checkpoint of the running operation is in a phase. Returns false if the operation ends first. */

@@ -20,7 +20,6 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
-import io.etcdagent.protocol.RebuildStep;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.io.IOException;
@@ -52,6 +51,7 @@ final class SimulatedWorkstation implements Operator {
     private final Map<SimulatedHost, Long> disconnectedUntil = new HashMap<>();
     private final Map<Integer, Runnable> faults = new HashMap<>();
     private int requests;
+    private int commands;
     private boolean delaysNextRequest;
     private boolean skipsChecks;
     private boolean signaled;
@@ -90,7 +90,11 @@ final class SimulatedWorkstation implements Operator {
     }
 
     private ClusterRebuild connect(OperationRequest request) {
-        return new ClusterRebuild(hosts.stream().<Host>map(Connection::new).toList(), this, request, Optional.empty());
+        return new ClusterRebuild(
+                hosts.stream().<Host>map(Connection::new).toList(),
+                this,
+                request.withRequestId("request-" + ++commands),
+                Optional.empty());
     }
 
     /** Injects a fault right after the given number of further operations have been submitted in the next run. */
@@ -183,7 +187,8 @@ final class SimulatedWorkstation implements Operator {
         public OperationView submit(OperationRequest request) throws HostException {
             Optional<IdempotencyKey> key = Optional.of(new IdempotencyKey("key-" + ++requests, "digest"));
             SimulatedHost.ApiCall<OperationView> start = api -> api.operations().start(request, key, CALLER);
-            passes = skipsChecks && (request.step() == RebuildStep.CHECK_JOIN || request.step() == RebuildStep.PREPARE);
+            passes = skipsChecks
+                    && (request.kind() == OperationKind.CHECK_JOIN || request.kind() == OperationKind.PREPARE_REBUILD);
             if (delaysNextRequest) {
                 delaysNextRequest = false;
                 scheduler.newProcess("network").start("late request", () -> deliverLate(start));
@@ -217,25 +222,11 @@ final class SimulatedWorkstation implements Operator {
             }
             source = view.source() == null ? source : view.source();
             return passes
-                    ? new OperationView(
-                            view.id(),
-                            view.kind(),
-                            "",
-                            "",
-                            OperationState.SUCCEEDED,
-                            view.phase(),
-                            "",
-                            "",
-                            "",
-                            "",
-                            null,
-                            List.of(),
-                            null,
-                            null,
-                            null,
-                            false,
-                            source,
-                            null)
+                    ? view.toBuilder()
+                            .state(OperationState.SUCCEEDED)
+                            .gates(List.of())
+                            .source(source)
+                            .build()
                     : view;
         }
 

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.api.http;
 
+import io.etcdagent.protocol.Routes;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.util.LinkedHashMap;
@@ -48,7 +49,7 @@ public final class Request {
         this.query = parts.length > 1 ? parts[1] : "";
         this.headers = headers;
         this.body = body;
-        this.caller = caller;
+        this.caller = header(Routes.SUDO_USER).map(caller::withSudoUser).orElse(caller);
     }
 
     /** Sets the path variables of the matched route and parses the query. */

@@ -263,7 +263,7 @@ public final class UnixListener implements AutoCloseable {
         Caller caller(int uid, int pid) {
             String client = "uid=" + uid + (names.containsKey(uid) ? " (" + names.get(uid) + ")" : "");
             Role role = uid == 0 || uid == agentUid ? Role.OPERATE : Role.OBSERVE;
-            return new Caller(client + " pid=" + pid, client, role);
+            return new Caller(client + " pid=" + pid, client, role, /* local= */ true);
         }
     }
 }

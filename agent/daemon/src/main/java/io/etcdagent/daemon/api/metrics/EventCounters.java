@@ -109,6 +109,7 @@ public final class EventCounters {
         private final OperationKind kind;
         private Phase phase = Phase.QUEUE;
         private long phaseStartMillis;
+        private boolean succeeded;
 
         OperationCounter(OperationKind kind) {
             this.kind = kind;
@@ -116,7 +117,12 @@ public final class EventCounters {
 
         @Override
         public void accept(OperationEvent event) {
+            if (succeeded) {
+                // The second result of a guarded job is not another operation.
+                return;
+            }
             OperationView operation = event.operation();
+            succeeded = operation.state() == OperationState.SUCCEEDED;
             boolean finished = operation.state() != OperationState.RUNNING;
             if (finished || operation.phase() != phase) {
                 recordPhase(kind, phase, event.elapsedMillis() - phaseStartMillis);

@@ -109,9 +109,9 @@ public final class Steps {
         return Step.at(
                 place,
                 purpose,
-                new Operate(OperationRequest.of(OperationKind.REBUILD)
-                        .withBackup(backup.map(Path::toString).orElse(null))
-                        .withDryRun(true)));
+                new Operate(
+                        OperationRequest.newCluster(backup.map(Path::toString).orElse(null))
+                                .withDryRun(true)));
     }
 
     /**

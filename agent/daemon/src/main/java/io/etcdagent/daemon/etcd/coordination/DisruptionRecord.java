@@ -74,9 +74,8 @@ public final class DisruptionRecord {
 
         /** Returns a one-line description that names the member, the operation and the requester. */
         public String describe() {
-            // A stop or a reboot lock stays in the hook phase without running a hook, so showing the phase would be
-            // misleading.
-            String phaseText = kind.needsExplicitStart() && phase == Phase.STOPPED ? "" : ", phase " + phase.wireName();
+            // Another program may have started etcd since, so this phase would be misleading.
+            String phaseText = phase == Phase.STOPPED ? "" : ", phase " + phase.wireName();
             // A member that is being created has no ID yet, so the record contains its previous ID or a derived one.
             String member = kind.createsNewMember() ? memberName : memberName + " (" + memberId + ")";
             return member + " on " + host + " " + describeState() + " (since " + since
@@ -194,7 +193,8 @@ public final class DisruptionRecord {
             return Optional.empty();
         }
         KeyValue keyValue = entry.get();
-        Disruption disruption = FORMAT.read(keyValue);
+        Disruption recorded = FORMAT.read(keyValue);
+        Disruption disruption = recorded.withPhase(recorded.phase().fromRecorded(recorded.kind()));
         return Optional.of(new StoredDisruption(disruption, keyValue.createRevision(), keyValue.modRevision()));
     }
 
@@ -277,7 +277,8 @@ public final class DisruptionRecord {
 
     private Optional<StoredDisruption> write(Transaction guard, Disruption disruption, String action)
             throws CoordinationException {
-        return commit(guard.put(keys.disruption(), FORMAT.write(keys.disruption(), disruption)), action);
+        Disruption recorded = disruption.withPhase(disruption.phase().toRecorded());
+        return commit(guard.put(keys.disruption(), FORMAT.write(keys.disruption(), recorded)), action);
     }
 
     /** Commits the transaction, then reads the record. */

@@ -27,6 +27,7 @@ public final class IncidentTracker {
 
     static final int MAX_INCIDENTS = 100;
     static final int MAX_CAUSE_LENGTH = 400;
+    private static final int MAX_TERMS = 50;
 
     /** How soon an incident must recur to be counted in the same entry. */
     private static final Duration FLAPPING_WINDOW = Duration.ofMinutes(5);
@@ -80,12 +81,29 @@ public final class IncidentTracker {
      * @param minDuration for how long it must be seen to be an incident
      * @param explained whether maintenance or a worse condition accounts for it. It then only continues an incident
      */
-    public record Condition(IncidentKind kind, Cause cause, Duration minDuration, boolean explained) {}
+    public record Condition(IncidentKind kind, Cause cause, Duration minDuration, boolean explained) {
+
+        /** Returns a condition that is no incident yet, but dates the start of one if a later check makes it that. */
+        public Condition provisional() {
+            return new Condition(kind, cause, Duration.ofMillis(Long.MAX_VALUE), explained);
+        }
+    }
 
     /** An incident as it is saved, in milliseconds since the epoch. An open one ends with its latest check. */
     @Json
     public record Entry(
-            IncidentKind kind, Cause cause, long start, long end, long durationMillis, int count, boolean open) {
+            IncidentKind kind,
+            Cause cause,
+            long start,
+            long end,
+            long durationMillis,
+            int count,
+            boolean open,
+            @Nullable List<Long> terms) {
+
+        private Entry(IncidentKind kind, Cause cause, long start, long end, long durationMillis, boolean open) {
+            this(kind, cause, start, end, durationMillis, 1, open, null);
+        }
 
         private boolean isAbout(IncidentKind otherKind, Cause other) {
             return kind == otherKind
@@ -105,7 +123,12 @@ public final class IncidentTracker {
                     Math.max(end, repetition.end),
                     durationMillis + repetition.durationMillis,
                     count + 1,
-                    false);
+                    false,
+                    terms == null || repetition.terms == null
+                            ? null
+                            : Stream.concat(repetition.terms.stream(), terms.stream())
+                                    .limit(MAX_TERMS)
+                                    .toList());
         }
 
         private Incident toView(boolean ongoing) {
@@ -117,7 +140,8 @@ public final class IncidentTracker {
                     durationMillis,
                     count,
                     cause.message(),
-                    cause.diagnosis());
+                    cause.diagnosis(),
+                    terms);
         }
     }
 
@@ -135,7 +159,7 @@ public final class IncidentTracker {
         private Tracked extend(long nanos, Cause cause, boolean open) {
             long millis = Math.max(0, Duration.ofNanos(nanos - endNanos).toMillis());
             Entry longer = new Entry(
-                    entry.kind(), cause, entry.start(), entry.end() + millis, entry.durationMillis() + millis, 1, open);
+                    entry.kind(), cause, entry.start(), entry.end() + millis, entry.durationMillis() + millis, open);
             return new Tracked(longer, nanos, confirmed);
         }
     }
@@ -143,6 +167,8 @@ public final class IncidentTracker {
     private final List<Tracked> ended = new ArrayList<>();
     private List<Tracked> ongoing = new ArrayList<>();
     private boolean updated;
+    private final List<Tracked> withheld = new ArrayList<>();
+    private @Nullable Long withholdingNanos;
 
     /** Restores saved entries. One that was open has ended, unless the first check still finds it. */
     public IncidentTracker(List<Entry> saved, Instant now, long nanos) {
@@ -164,9 +190,10 @@ public final class IncidentTracker {
                 }
                 long start = now.toEpochMilli();
                 known = new Tracked(
-                        new Entry(condition.kind(), condition.cause(), start, start, 0, 1, true), nanos, false);
+                        new Entry(condition.kind(), condition.cause(), start, start, 0, true), nanos, false);
             }
-            boolean explained = condition.explained();
+            // An earlier incident goes on through a restore, but keeps its own cause.
+            boolean explained = condition.explained() || (withholdingNanos != null && !isWithheld(known));
             Cause cause = known.entry().cause();
             Entry entry = known.extend(nanos, explained ? cause : cause.orBetter(condition.cause()), true)
                     .entry();
@@ -192,6 +219,24 @@ public final class IncidentTracker {
                 && nanos - outage.startNanos() <= RECORD_DELAY.toNanos());
     }
 
+    /** Keeps what begins from this time on out of the list, and apart from earlier incidents. */
+    public void withholdSince(long nanos) {
+        withholdingNanos = nanos;
+    }
+
+    /** Lists what was withheld, except what was planned and is over. */
+    public void endWithholding(boolean planned) {
+        withholdingNanos = null;
+        if (!planned) {
+            withheld.forEach(this::end);
+        }
+        withheld.clear();
+    }
+
+    private boolean isWithheld(Tracked incident) {
+        return withholdingNanos != null && incident.startNanos() - withholdingNanos >= 0;
+    }
+
     /** Removes and returns the incident that the condition continues, if any. */
     private @Nullable Tracked take(Condition condition, long nanos) {
         List<Tracked> candidates = updated ? ongoing : ended;
@@ -209,11 +254,21 @@ public final class IncidentTracker {
     /** Adds an incident that is already over. */
     public void add(IncidentKind kind, Cause cause, Duration duration, Instant end, long endNanos) {
         long start = end.minus(duration).toEpochMilli();
+        end(new Tracked(new Entry(kind, cause, start, end.toEpochMilli(), duration.toMillis(), false), endNanos, true));
+    }
+
+    /** Adds the election that has ended the given Raft term. */
+    public void addElection(Cause cause, long term, Instant time, long nanos) {
+        long millis = time.toEpochMilli();
         end(new Tracked(
-                new Entry(kind, cause, start, end.toEpochMilli(), duration.toMillis(), 1, false), endNanos, true));
+                new Entry(IncidentKind.ELECTION, cause, millis, millis, 0, 1, false, List.of(term)), nanos, true));
     }
 
     private void end(Tracked incident) {
+        if (isWithheld(incident) && withheld.size() < MAX_INCIDENTS) {
+            withheld.add(incident);
+            return;
+        }
         Entry entry = incident.entry();
         for (int i = ended.size() - 1; i >= 0; i--) {
             Tracked earlier = ended.get(i);
@@ -236,7 +291,9 @@ public final class IncidentTracker {
     }
 
     private Stream<Entry> confirmed() {
-        return ongoing.stream().filter(Tracked::confirmed).map(Tracked::entry);
+        return ongoing.stream()
+                .filter(incident -> incident.confirmed() && !isWithheld(incident))
+                .map(Tracked::entry);
     }
 
     /** Returns what to save. */

@@ -15,8 +15,10 @@ import io.etcdagent.daemon.observation.history.IncidentTracker.Cause;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.IncidentKind;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.ReasonKind;
@@ -44,6 +46,9 @@ final class IncidentDetector {
 
     /** How long etcd must stay down after an operation has started it. The unit may first run other commands. */
     private static final Duration MIN_START_FAILURE = Duration.ofSeconds(20);
+
+    /** How long a planned reboot may take. etcd-agentctl waits as long. */
+    private static final Duration MAX_REBOOT_TIME = Duration.ofMinutes(10);
 
     /** How long maintenance can show in a member's measurements, which are averages. */
     private static final Duration MEASUREMENT_DELAY = Duration.ofMinutes(2);
@@ -83,13 +88,21 @@ final class IncidentDetector {
     private final List<Election> elections = new ArrayList<>();
     private @Nullable Leadership leadership;
     private @Nullable HealthObservation previous;
+    private OperationKind maintenanceKind = OperationKind.STOP;
     private Phase maintenancePhase = Phase.STOPPED;
 
     IncidentDetector(Verdicts verdicts) {
         this.verdicts = verdicts;
     }
 
-    void onMaintenance(String memberName, Phase phase, long nanos) {
+    /** Forgets the leader and the recent elections, so that the next leader counts as the first. */
+    void forgetLeader() {
+        leadership = null;
+        elections.clear();
+    }
+
+    void onMaintenance(String memberName, OperationKind kind, Phase phase, long nanos) {
+        maintenanceKind = kind;
         maintenancePhase = phase;
         maintenanceNanos.put(memberName, nanos);
     }
@@ -101,6 +114,7 @@ final class IncidentDetector {
 
     /** Processes a health check, and returns what is wrong. */
     List<Condition> detect(HealthObservation observation) {
+        boolean first = previous == null;
         HealthObservation before = previous == null ? observation : previous;
         previous = observation;
         ClusterView view = observation.cluster();
@@ -131,7 +145,12 @@ final class IncidentDetector {
         }
         for (Member member : members) {
             if (!view.isServing(member) || (restarted && view.isLocal(member))) {
-                conditions.add(memberDown(member, view, report, planned.contains(member)));
+                Condition down = memberDown(member, view, report, planned.contains(member));
+                // On a busy host, the first request of a JVM can time out while it loads its classes.
+                conditions.add(
+                        first && view.isLocal(member) && view.liveness(member) != Liveness.DEAD
+                                ? down.provisional()
+                                : down);
             }
         }
         boolean outage = conditions.stream().anyMatch(condition -> !condition.explained());
@@ -174,6 +193,17 @@ final class IncidentDetector {
                 view);
         if (failed && cause.diagnosis() == null) {
             cause = new Cause(cause.members(), cause.message(), exited ? Certainty.EXITED : Certainty.INFERRED, null);
+        }
+        // The record of a rolling reboot does not name its hook, but a host that only runs one still refuses
+        // connections.
+        if (planned && (maintenanceKind == OperationKind.REBOOT_LOCK || (maintenancePhase == Phase.HOOK && !exited))) {
+            String message = view.name(member) + " was not back " + Durations.format(MAX_REBOOT_TIME)
+                    + " after its planned " + (maintenanceKind == OperationKind.REBOOT_LOCK ? "reboot." : "stop.");
+            return new Condition(
+                    IncidentKind.MEMBER_DOWN,
+                    cause.diagnosis() == null ? new Cause(cause.members(), message, Certainty.INFERRED, null) : cause,
+                    MAX_REBOOT_TIME,
+                    false);
         }
         if (planned && exited && maintenancePhase == Phase.VERIFY) {
             return new Condition(IncidentKind.MEMBER_DOWN, cause, MIN_START_FAILURE, false);

@@ -15,11 +15,14 @@ import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.observation.history.IncidentTracker;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Cause;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
+import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Entry;
 import io.etcdagent.daemon.observation.monitor.IncidentDetector.Election;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -78,6 +81,7 @@ public final class IncidentHistory {
     // Guarded by this.
     private final IncidentDetector detector;
     private final IncidentTracker tracker;
+    private final RestoreWindow restore;
     private final List<Election> elections = new ArrayList<>();
     private String localName;
     private boolean localMaintenance;
@@ -98,6 +102,7 @@ public final class IncidentHistory {
         Optional<SavedIncidents> saved = file.read(content -> content);
         detector = new IncidentDetector(new Verdicts(node, healthInterval));
         tracker = new IncidentTracker(saved.map(SavedIncidents::incidents).orElse(List.of()), time.now(), time.nanos());
+        restore = new RestoreWindow(tracker);
         localName = saved.map(SavedIncidents::member).orElse(node.host());
         localMaintenance = saved.map(SavedIncidents::maintenance).orElse(false);
         nextSave = time.after(Duration.ZERO);
@@ -138,17 +143,29 @@ public final class IncidentHistory {
         boolean local = false;
         if (state instanceof CachedDisruption.State.Present present) {
             String name = present.stored().disruption().memberName();
-            detector.onMaintenance(name, present.stored().disruption().phase(), time.nanos());
-            tracker.onMaintenance(name, time.nanos());
+            detector.onMaintenance(
+                    name,
+                    present.stored().disruption().kind(),
+                    present.stored().disruption().phase(),
+                    time.nanos());
+            // A recovery is the answer to an outage, however soon it comes.
+            if (present.stored().disruption().kind() != OperationKind.RECOVER) {
+                tracker.onMaintenance(name, time.nanos());
+            }
             local = name.equals(localName);
         } else if (state instanceof CachedDisruption.State.NeverRead && localMaintenance) {
-            detector.onMaintenance(localName, Phase.STOPPED, time.nanos());
+            detector.onMaintenance(localName, OperationKind.STOP, Phase.STOPPED, time.nanos());
             local = true;
         }
         if (local != localMaintenance) {
             localMaintenance = local;
             saveSoon();
         }
+    }
+
+    /** Notes an event of a local operation. Does not block. */
+    public synchronized void onOperation(OperationView operation) {
+        restore.onOperation(operation, time.nanos());
     }
 
     /** Records a health check. Does not block. */
@@ -164,9 +181,14 @@ public final class IncidentHistory {
             return;
         }
         Instant probedAt = time.now().minusNanos(time.nanos() - view.observedAtNanos());
-        if (tracker.update(detector.detect(observation), probedAt, view.observedAtNanos())) {
+        List<Condition> conditions = detector.detect(observation);
+        if (restore.isOpen()) {
+            detector.forgetLeader();
+        }
+        if (tracker.update(conditions, probedAt, view.observedAtNanos())) {
             saveSoon();
         }
+        restore.onHealthCheck(view, conditions.stream().allMatch(Condition::explained));
         elections.addAll(detector.takeElections(view));
     }
 
@@ -224,10 +246,9 @@ public final class IncidentHistory {
         for (Election election : due) {
             if (lines.stream().noneMatch(election::isTransferIn)) {
                 synchronized (this) {
-                    tracker.add(
-                            IncidentKind.ELECTION,
+                    tracker.addElection(
                             election.cause(),
-                            Duration.ZERO,
+                            election.before().term(),
                             election.after().time(),
                             election.after().nanos());
                     saveSoon();

@@ -27,7 +27,6 @@ import io.etcdagent.daemon.operation.restart.RestartOperation;
 import io.etcdagent.daemon.operation.restart.StartOperation;
 import io.etcdagent.daemon.operation.restart.StopOperation;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.RebuildStep;
 import java.util.Optional;
 import java.util.function.Function;
 
@@ -40,11 +39,7 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
     public OperationSpec specOf(OperationKind kind) {
         return switch (kind) {
             case RESTART -> onMember(run -> new RestartOperation(run, services));
-            case STOP ->
-                onMember(run -> run.request().stopsForRebuild()
-                        ? new RebuildStopOperation(run, services, replacement.participant())
-                        : new StopOperation(run, services));
-            case STOP_FOR_COMMAND -> onMember(run -> new StopOperation(run, services));
+            case STOP, STOP_FOR_COMMAND -> onMember(run -> new StopOperation(run, services));
             case STOP_FOR_REBOOT -> onMember(run -> new RebootStopOperation(run, services));
             case START -> onMember(run -> new StartOperation(run, services, replacement.participant()));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
@@ -59,18 +54,17 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
                 new OperationSpec(
                         services.localEtcd()::configuredNode, run -> new RecoverOperation(run, services, replacement));
             case JOIN -> new OperationSpec(this::joiningNode, run -> new JoinOperation(run, services, replacement));
-            case REBUILD -> new OperationSpec(this::rebuildingNode, this::newRebuild);
+            case REBUILD, RESTORE, PREPARE_REBUILD ->
+                inRebuild(run -> new RebuildOperation(run, services, replacement));
+            case CHECK_JOIN -> inRebuild(run -> new FutureJoinCheck(run, services, replacement));
+            case STOP_FOR_REBUILD ->
+                inRebuild(run -> new RebuildStopOperation(run, services, replacement.participant()));
+            case RELEASE -> inRebuild(run -> new RebuildReleaseOperation(run, services, replacement));
         };
     }
 
-    private Operation newRebuild(OperationRun run) {
-        RebuildStep step = run.request().step();
-        if (step == RebuildStep.CHECK_JOIN) {
-            return new FutureJoinCheck(run, services, replacement);
-        }
-        return step == RebuildStep.RELEASE || step == RebuildStep.RELEASE_AND_START
-                ? new RebuildReleaseOperation(run, services, replacement)
-                : new RebuildOperation(run, services, replacement);
+    private OperationSpec inRebuild(Function<OperationRun, Operation> factory) {
+        return new OperationSpec(this::rebuildingNode, factory);
     }
 
     /** Specifies an operation that needs a member which has responded at least once. */

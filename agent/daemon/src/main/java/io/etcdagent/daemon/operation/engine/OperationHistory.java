@@ -19,11 +19,14 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.DateTimeException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -54,9 +57,25 @@ public final class OperationHistory implements AutoCloseable {
      *
      * @param key the idempotency key of the request, if it had one
      * @param events the latest events, oldest first; never empty
+     * @param listed false in the files of version 0.4.0, which saved every request
      */
     @Json
-    public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events) {}
+    public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events, boolean listed) {
+
+        private OperationView view() {
+            return events.get(events.size() - 1).operation();
+        }
+
+        /** Returns whether version 0.4.0 has saved a dry run, or a preparation or a release that reads like a rebuild. */
+        private boolean isObsolete() {
+            OperationView view = view();
+            boolean dryRun = view.gates().stream().anyMatch(gate -> gate.passed() && !gate.overridden());
+            boolean step = view.kind() == OperationKind.REBUILD
+                    && view.state() == OperationState.SUCCEEDED
+                    && view.phase() != Phase.CLEANUP;
+            return !listed && (dryRun || step);
+        }
+    }
 
     private final Path directory;
     private final Optional<IncidentHistory> incidents;
@@ -89,12 +108,15 @@ public final class OperationHistory implements AutoCloseable {
             return List.of();
         }
         try (Stream<Path> files = Files.list(directory)) {
-            // Operation IDs start with a timestamp.
+            // An ID has only the second of the start, and the order of a stop and a start matters.
             return files.filter(file -> file.toString().endsWith(SUFFIX))
                     .sorted(Comparator.reverseOrder())
                     .flatMap(file -> read(file).stream())
+                    .sorted(Comparator.comparing((SavedOperation saved) ->
+                                    Instant.parse(saved.view().startedAt()))
+                            .reversed())
                     .toList();
-        } catch (IOException | UncheckedIOException e) {
+        } catch (IOException | UncheckedIOException | DateTimeException e) {
             log.warn("Cannot read the operation history in {}: {}", directory, e.getMessage());
             return List.of();
         }
@@ -102,7 +124,12 @@ public final class OperationHistory implements AutoCloseable {
 
     private Optional<SavedOperation> read(Path file) {
         try {
-            return Optional.of(VersionedJson.read(Files.readString(file), SavedOperation.class, file.toString()));
+            SavedOperation saved = VersionedJson.read(Files.readString(file), SavedOperation.class, file.toString());
+            if (saved.isObsolete()) {
+                remove(saved.view().id());
+                return Optional.empty();
+            }
+            return Optional.of(saved);
         } catch (IOException | CoordinationException e) {
             log.warn("Skipping unreadable history file {}: {}", file, e.getMessage());
             return Optional.empty();
@@ -118,7 +145,10 @@ public final class OperationHistory implements AutoCloseable {
     /** Saves the future events of an operation that is already in the history. */
     void saveFutureEvents(OperationEvents events, @Nullable IdempotencyKey key) {
         String operationId = events.view().id();
-        events.subscribe(events.latestSequence(), event -> enqueue(operationId, () -> write(events, key)));
+        events.subscribe(events.latestSequence(), event -> {
+            incidents.ifPresent(history -> history.onOperation(event.operation()));
+            enqueue(operationId, () -> write(events, key));
+        });
     }
 
     void remove(String operationId) {
@@ -170,7 +200,8 @@ public final class OperationHistory implements AutoCloseable {
         Path file = file(events.view().id());
         try {
             Files.createDirectories(directory);
-            new AtomicFile(file).write(VersionedJson.write(new SavedOperation(key, events.retainedEvents())));
+            new AtomicFile(file)
+                    .write(VersionedJson.write(new SavedOperation(key, events.retainedEvents(), /* listed= */ true)));
             lastWriteFailed = false;
         } catch (IOException e) {
             if (!lastWriteFailed) {
@@ -236,11 +267,7 @@ public final class OperationHistory implements AutoCloseable {
             case RESTARTED ->
                 Notice.of(name + " was interrupted, but " + label + " was restarted and is healthy.")
                         .withDetail(interruption + " and has completed the cleanup.");
-            case COMPLETED ->
-                Notice.of(
-                        checkpoint.endsWithBoot()
-                                ? operation.memberName() + " was rebooted and is healthy."
-                                : name + " succeeded before the agent was restarted.");
+            case COMPLETED -> Notice.of(describeCompletion(operation, checkpoint));
             case FAILED_VERIFICATION ->
                 Notice.of(label + " is running but failed its verification.").withNext(NextStep.findCause());
             case UNKNOWN ->
@@ -253,5 +280,14 @@ public final class OperationHistory implements AutoCloseable {
             notice = notice.withDetail("The boot has ended the command, which may not have finished.");
         }
         return OperationResult.of(checkpoint.state(), notice);
+    }
+
+    private static String describeCompletion(OperationView operation, OperationCheckpoint checkpoint) {
+        if (checkpoint.endsWithBoot()) {
+            return operation.memberName() + " was rebooted and is healthy.";
+        }
+        return operation.kind() == OperationKind.GUARD
+                ? "systemd's job for " + operation.memberName() + " has ended."
+                : operation.kind().displayName() + " succeeded before the agent was restarted.";
     }
 }

@@ -24,12 +24,15 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ResumableOperation;
+import io.etcdagent.daemon.operation.engine.OperationRegistry.TrackedOperation;
 import io.etcdagent.daemon.operation.member.EtcdStarter;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
@@ -42,8 +45,8 @@ import io.etcdagent.protocol.Problem.ConflictView;
 import java.time.Duration;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
-import java.util.ArrayDeque;
-import java.util.Deque;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Objects;
@@ -68,8 +71,6 @@ public final class Operations implements AutoCloseable {
     private static final DateTimeFormatter ID_TIME_FORMAT =
             DateTimeFormatter.ofPattern("yyyyMMdd-HHmmss", Locale.ROOT).withZone(ZoneOffset.UTC);
 
-    private static final int HISTORY_SIZE = 50;
-
     /** How long requests wait for the agent to become ready. Well below the client's 10 s timeout. */
     private static final Duration READY_TIMEOUT = Duration.ofSeconds(5);
 
@@ -79,25 +80,6 @@ public final class Operations implements AutoCloseable {
     private static final Duration PENDING_WORK_LOG_INTERVAL = Duration.ofMinutes(1);
     private static final Duration RESUME_DELAY = Duration.ofSeconds(10);
     private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
-
-    /**
-     * An entry of the operation list.
-     *
-     * @param operation null if a previous agent process accepted the operation
-     */
-    private record TrackedOperation(
-            OperationEvents events,
-            @Nullable IdempotencyKey key,
-            @Nullable Operation operation) {
-
-        OperationView view() {
-            return events.view();
-        }
-
-        boolean hasId(String id) {
-            return view().id().equals(id);
-        }
-    }
 
     private final LocalEtcd localEtcd;
     private final Advisor advisor;
@@ -109,6 +91,7 @@ public final class Operations implements AutoCloseable {
     private final DependentServices dependents;
     private final Function<OperationKind, OperationSpec> specs;
     private final OperationHistory history;
+    private final OperationRegistry registry;
     private final Function<OperationKind, Consumer<OperationEvent>> listenerFactory;
     private final Time time;
     private final Heartbeat heartbeat;
@@ -117,7 +100,6 @@ public final class Operations implements AutoCloseable {
     private final Time.Signal wakeUp;
 
     // Guarded by "this".
-    private final Deque<TrackedOperation> trackedOperations = new ArrayDeque<>(); // Latest first.
     private @Nullable TrackedOperation current;
     private @Nullable TrackedOperation scheduled;
     private PendingWork pendingWork =
@@ -161,12 +143,7 @@ public final class Operations implements AutoCloseable {
                 new CrashRecovery(services, checkpoint -> restore(checkpoint).cleanUp(), bootIdSource, heartbeat, time);
         this.readyDeadline = time.after(READY_TIMEOUT);
         this.wakeUp = time.signal();
-        for (OperationHistory.SavedOperation saved : history.read()) {
-            OperationEvents events = new OperationEvents(saved.events(), heartbeat, time);
-            history.saveFutureEvents(events, saved.key());
-            trackedOperations.addLast(new TrackedOperation(events, saved.key(), null));
-        }
-        trimHistory();
+        this.registry = new OperationRegistry(history, heartbeat, time);
     }
 
     /** Starts the worker thread. Requests are accepted after the first pass of crash recovery. */
@@ -207,7 +184,9 @@ public final class Operations implements AutoCloseable {
         }
         try {
             // Save before responding and before the operation starts. The disk may be slow, so do not hold the lock.
-            history.add(tracked.events(), tracked.key());
+            if (!request.dryRun()) {
+                history.add(tracked.events(), tracked.key());
+            }
         } finally {
             schedule(tracked);
         }
@@ -216,7 +195,7 @@ public final class Operations implements AutoCloseable {
 
     /** Returns the kind of operation in whose place a request is accepted. Reads the checkpoint. */
     private OperationKind admittedAs(OperationRequest request) {
-        if (request.stopsForRebuild()) {
+        if (request.kind().isPartOfRebuild()) {
             // A part of a rebuild is accepted wherever the rebuild is, such as on a host without a member.
             return OperationKind.REBUILD;
         }
@@ -260,12 +239,16 @@ public final class Operations implements AutoCloseable {
                 bootIdSource.find().orElse(null),
                 OperationRun.nowInSeconds(time).toString());
         OperationEvents events = new OperationEvents(checkpoint, node.memberName(), heartbeat, time);
-        if (!request.dryRun()) {
-            events.subscribe(listenerFactory.apply(request.kind()));
-        }
+
         TrackedOperation tracked =
                 new TrackedOperation(events, key, createOperation(checkpoint, request, gateTimeout, node, events));
-        setCurrent(tracked);
+        if (request.dryRun()) {
+            registry.addUnlisted(tracked);
+        } else {
+            events.subscribe(listenerFactory.apply(request.kind()));
+            registry.add(tracked);
+        }
+        current = tracked;
         return tracked;
     }
 
@@ -310,9 +293,6 @@ public final class Operations implements AutoCloseable {
         if (hook == null) {
             return;
         }
-        if (kind != OperationKind.RESTART) {
-            throw new RequestRefusedException(Reason.UNSUPPORTED, "Only a restart can run a hook.");
-        }
         Optional<String> blocker = hooks.blocker(hook);
         if (blocker.isPresent()) {
             throw refusal(Reason.UNSUPPORTED, kind, Notice.of(blocker.get()));
@@ -342,20 +322,8 @@ public final class Operations implements AutoCloseable {
 
     /** Makes the operation the current one, replacing any entry with the same ID. */
     private synchronized void setCurrent(TrackedOperation tracked) {
-        addFirst(tracked);
+        registry.add(tracked);
         current = tracked;
-    }
-
-    private synchronized void addFirst(TrackedOperation tracked) {
-        trackedOperations.removeIf(entry -> entry.hasId(tracked.view().id()));
-        trackedOperations.addFirst(tracked);
-        trimHistory();
-    }
-
-    private void trimHistory() {
-        while (trackedOperations.size() > HISTORY_SIZE) {
-            history.remove(trackedOperations.removeLast().view().id());
-        }
     }
 
     private void schedule(TrackedOperation tracked) {
@@ -493,7 +461,7 @@ public final class Operations implements AutoCloseable {
         if (key.isEmpty()) {
             return Optional.empty();
         }
-        for (TrackedOperation tracked : trackedOperations) {
+        for (TrackedOperation tracked : registry.all()) {
             if (tracked.key() != null
                     && key.get().isRetryOf(tracked.key(), "operation", ConflictView.of(tracked.view()))) {
                 return Optional.of(tracked.view());
@@ -502,9 +470,18 @@ public final class Operations implements AutoCloseable {
         return Optional.empty();
     }
 
-    /** Returns the most recent operations, latest first, including those of previous agent processes. */
-    public synchronized List<OperationView> list() {
-        return trackedOperations.stream().map(TrackedOperation::view).toList();
+    /** Returns the operations that the history keeps, latest first, including those of previous agent processes. */
+    public List<OperationView> list() {
+        List<OperationView> listed = new ArrayList<>(registry.list());
+        Collections.reverse(listed);
+        return listed;
+    }
+
+    /** Returns the requests that those operations have carried out. */
+    public List<HistoryEntry> requests() {
+        return OperatorRequest.group(registry.list()).stream()
+                .map(OperatorRequest::toEntry)
+                .toList();
     }
 
     /**
@@ -536,14 +513,11 @@ public final class Operations implements AutoCloseable {
     }
 
     private TrackedOperation get(String id) throws RequestRefusedException {
-        return find(id).orElseThrow(() -> new RequestRefusedException(
-                Reason.NOT_FOUND,
-                Notice.of("Operation '" + id + "' was not found on this node.")
-                        .withNext(NextCommands.LIST_OPERATIONS)));
-    }
-
-    private synchronized Optional<TrackedOperation> find(String id) {
-        return trackedOperations.stream().filter(tracked -> tracked.hasId(id)).findFirst();
+        return registry.find(id)
+                .orElseThrow(() -> new RequestRefusedException(
+                        Reason.NOT_FOUND,
+                        Notice.of("Operation '" + id + "' was not found on this node.")
+                                .withNext(NextCommands.LIST_OPERATIONS)));
     }
 
     // The worker thread
@@ -593,7 +567,12 @@ public final class Operations implements AutoCloseable {
         OperationRequest request = operation.run.request();
         boolean resumed = operation.run.checkpoint().isCommittedMembershipChange();
         try {
+            boolean inSequence = isFollowedInPlan(request);
             OperationResult result = runOperation(operation);
+            if (inSequence && result.state() == OperationState.SUCCEEDED) {
+                result = result.withNotice(
+                        new Notice(result.notice().summary(), result.notice().details(), List.of()));
+            }
             nextResume = result.unfinished() && request.kind().changesMembership() ? time.after(RESUME_DELAY) : null;
             if (operation.run.checkpoint().holdDownReason() != null) {
                 // Update the pending work before publishing the result, so that the start request that the result
@@ -610,8 +589,11 @@ public final class Operations implements AutoCloseable {
                 processPendingWork();
             }
             // The planner knows only this host, and would contradict the client that coordinates a rebuild.
-            result = request.step() == null ? withPlan(result, tracked.view()) : result;
-            tracked.events().complete(affectsDependents(request) ? withDependents(result) : result);
+            boolean coordinated = request.kind().isPartOfRebuild()
+                    && request.requestId() != null
+                    && (!request.dryRun() || request.kind() == OperationKind.CHECK_JOIN);
+            result = coordinated ? result : withPlan(result, tracked.view());
+            registry.complete(tracked, affectsDependents(request) ? withDependents(result) : result);
         } finally {
             synchronized (this) {
                 // The next operation may already have been accepted.
@@ -619,6 +601,22 @@ public final class Operations implements AutoCloseable {
                     current = null;
                 }
             }
+        }
+    }
+
+    /**
+     * Returns whether the plan has this operation ahead of another command, as in "stop, then recover". A next step in its
+     * result would contradict that command.
+     */
+    private boolean isFollowedInPlan(OperationRequest request) {
+        try {
+            return (request.kind() == OperationKind.STOP || request.kind() == OperationKind.LEAVE)
+                    && !request.dryRun()
+                    && advisor.nextSteps(pendingWork().intent(), Optional.empty()).stream()
+                            .anyMatch(step -> step.continuesAfter(Operate.of(request.kind())));
+        } catch (RuntimeException e) {
+            log.error("The planner failed with an internal error", e);
+            return false;
         }
     }
 
@@ -633,7 +631,10 @@ public final class Operations implements AutoCloseable {
                 result == OperationState.SUCCEEDED || (kind == OperationKind.START && result == OperationState.FAILED);
         return effective
                 && !request.dryRun()
-                && (kind == OperationKind.START || kind.needsExplicitStart() || kind.changesMembership());
+                && (kind == OperationKind.START
+                        || kind.needsExplicitStart()
+                        || kind.changesMembership()
+                        || kind == OperationKind.RELEASE);
     }
 
     private OperationResult runOperation(Operation operation) throws InterruptedException {
@@ -753,25 +754,20 @@ public final class Operations implements AutoCloseable {
 
     /** Returns the entry of an interrupted operation, which is created if the history has lost it. */
     private TrackedOperation track(OperationCheckpoint checkpoint) {
-        return find(checkpoint.operationId()).orElseGet(() -> {
+        return registry.find(checkpoint.operationId()).orElseGet(() -> {
             String memberName = localEtcd.nodeOf(checkpoint).memberName();
             TrackedOperation tracked =
                     new TrackedOperation(new OperationEvents(checkpoint, memberName, heartbeat, time), null, null);
             history.add(tracked.events(), null);
-            addFirst(tracked);
+            registry.add(tracked);
             return tracked;
         });
     }
 
-    /** Publishes the outcome of the operations that an agent restart has interrupted, or a boot has ended. */
+    /** Publishes the outcome of the operations that an agent restart has interrupted, or a boot or a job has ended. */
     private void completeInterruptedOperations(PendingWork pending) {
-        List<TrackedOperation> interrupted;
-        synchronized (this) {
-            interrupted = trackedOperations.stream()
-                    .filter(tracked -> tracked.operation() == null
-                            && (tracked.events().isRunning() || tracked.view().awaitsBoot()))
-                    .toList();
-        }
+        List<TrackedOperation> interrupted =
+                registry.all().stream().filter(Operations::awaitsOutcome).toList();
         if (interrupted.isEmpty()) {
             return;
         }
@@ -788,6 +784,12 @@ public final class Operations implements AutoCloseable {
                     checkpoint != null && tracked.hasId(checkpoint.operationId()) ? checkpoint : null,
                     pending);
         }
+    }
+
+    private static boolean awaitsOutcome(TrackedOperation tracked) {
+        OperationView view = tracked.view();
+        return (view.kind() == OperationKind.GUARD && view.awaitsStart())
+                || (tracked.operation() == null && (tracked.events().isRunning() || view.awaitsBoot()));
     }
 
     /** Publishes what has become of an operation, whose checkpoint is null if another has replaced it. */

@@ -82,7 +82,9 @@ public final class LeaveOperation extends MembershipOperation {
             if (!failedGates.isEmpty()) {
                 throw OperationAbortedException.refused(failedGates);
             }
-            run.enterPhase(Phase.REMOVE, run.node().label() + " has already been removed from the cluster");
+            run.enterPhase(
+                    Phase.REMOVE,
+                    "the cluster has already removed " + run.node().label());
             run.commit();
             return Optional.of(observation.cluster());
         }

@@ -16,7 +16,7 @@ import java.util.List;
 import java.util.Objects;
 
 /**
- * Evaluates those gates of a join that can be known before its cluster exists; see {@code RebuildStep.CHECK_JOIN}. It
+ * Evaluates those gates of a join that can be known before its cluster exists. It
  * changes nothing. The client has the gates of the unit and the preflight from the dry run of the rebuild on this host.
  */
 public final class FutureJoinCheck extends Operation {

@@ -103,6 +103,9 @@ public final class JoinOperation extends MemberReplacement {
     private void reportCluster(ClusterView cluster) {
         MemberList list = cluster.members().orElseThrow();
         run.events().setTargetCluster(list.clusterId());
+        if (!run.request().dryRun()) {
+            return;
+        }
         run.reportProgress("members of cluster " + list.clusterId().hex() + ":");
         for (Member member : list.members().stream()
                 .sorted(Comparator.comparing(Member::name))
@@ -220,7 +223,7 @@ public final class JoinOperation extends MemberReplacement {
 
     @Override
     void beforeBootstrap() throws RetryLaterException, InterruptedException {
-        run.reportProgress("waiting for the other members to connect to this host");
+        run.events().reportMinor("waiting for the other members to connect to this host");
         List<Member> peers = observer.observeCluster().servingVoters();
         Optional<String> error = replacement.peerCheck().checkInbound(peers, run);
         if (error.isPresent()) {
@@ -483,8 +486,8 @@ public final class JoinOperation extends MemberReplacement {
         replaced.filter(member -> !member.live())
                 .ifPresent(member -> events.enterPhase(
                         Phase.REMOVE, "would remove " + member.label() + " from the cluster (irreversible)"));
-        reportPlan("would stop etcd and add " + run.node().memberName() + " as a learner (etcd 3.3: a voter)");
-        events.enterPhase(Phase.PROMOTE, "would promote the new member once it has caught up");
+        reportPlan("would stop etcd and add " + run.node().memberName() + ", as a learner at first (except on 3.3)");
+
         replaced.filter(ReplacedMember::live)
                 .ifPresent(member -> events.enterPhase(
                         Phase.REMOVE, "would then remove " + member.label() + " from the cluster (irreversible)"));

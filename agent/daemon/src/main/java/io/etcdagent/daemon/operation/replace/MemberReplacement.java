@@ -220,7 +220,8 @@ abstract class MemberReplacement extends ResumableOperation {
     /** Takes the disruption record again, and goes on where a failure or an agent restart has interrupted. */
     private OperationResult resume() throws InterruptedException {
         Phase phase = run.checkpoint().phase();
-        run.events().enterPhase(phase, "resuming in phase " + phase.wireName());
+        run.events().enterPhase(phase, "going on after an interruption");
+        run.reportProgress("resuming in phase " + phase.wireName());
         plan().added().ifPresent(run::setMember);
         try {
             stop.restoreRecord();
@@ -235,9 +236,7 @@ abstract class MemberReplacement extends ResumableOperation {
     /** Reports what a dry run would do once the dead member has been removed. */
     final void reportPlan(String addition) {
         run.events().enterPhase(Phase.ADD, addition);
-        run.events().enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data into a staging directory");
-        run.events().enterPhase(Phase.MOVE_ASIDE, "would install the new data and keep the old data");
-        run.events().enterPhase(Phase.START, "would start etcd with its settings unchanged");
+        run.events().enterPhase(Phase.BOOTSTRAP, "would copy the cluster's data, keep the old data, and start etcd");
     }
 
     /**

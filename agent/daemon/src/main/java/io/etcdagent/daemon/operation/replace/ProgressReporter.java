@@ -21,7 +21,7 @@ final class ProgressReporter {
     /** Reports the message if the interval has elapsed. Otherwise, the supplier is not called. */
     void reportIfDue(Supplier<String> message) {
         if (nextReport.isExpired()) {
-            run.reportProgress(message.get());
+            run.events().reportMinor(message.get());
             nextReport = run.time().after(REPORT_INTERVAL);
         }
     }

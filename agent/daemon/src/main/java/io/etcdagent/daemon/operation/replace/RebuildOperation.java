@@ -41,11 +41,11 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.RebuildStep;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceContents;
 import java.io.IOException;
@@ -73,7 +73,7 @@ import org.slf4j.LoggerFactory;
  * <p>The point of no return is the creation of the start inhibitor in {@link Phase#MOVE_ASIDE}. The gates are checked
  * again immediately before that point, including after an agent restart. Until then, a failure leaves the unit and the
  * data unchanged. A backup is staged and tested before etcd is stopped. A client that has other members to stop
- * requests that part first, as {@link RebuildStep#PREPARE}, and the rest as {@link RebuildStep#COMMIT}.
+ * requests that part first, as {@link OperationKind#PREPARE_REBUILD}.
  */
 public final class RebuildOperation extends ResumableOperation {
 
@@ -111,7 +111,7 @@ public final class RebuildOperation extends ResumableOperation {
     public OperationResult run() throws InterruptedException {
         boolean resumed = run.checkpoint().isCommittedMembershipChange();
         try {
-            if (run.request().step() == RebuildStep.PREPARE) {
+            if (run.request().kind() == OperationKind.PREPARE_REBUILD) {
                 return prepareForCommit();
             }
             if (!resumed) {
@@ -146,7 +146,8 @@ public final class RebuildOperation extends ResumableOperation {
         } catch (EtcdException e) {
             // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.
             return Optional.of(new PendingWork.MemberUnhealthy(
-                    Notice.of("Rebuild " + run.id() + " is waiting for etcd to serve the new data.")
+                    Notice.of(run.request().kind().displayName() + " " + run.id()
+                                    + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
                             .withNext(NextStep.findCause())));
         }
@@ -183,7 +184,7 @@ public final class RebuildOperation extends ResumableOperation {
         }
         // Nothing remains for crash recovery, so the checkpoint ends as that of an operation without effect.
         run.undo(OperationAbortedException.canceled());
-        return OperationResult.of(OperationState.SUCCEEDED, "The rebuild is prepared. etcd was not stopped.");
+        return OperationResult.of(OperationState.SUCCEEDED, "The new cluster is prepared. etcd was not stopped.");
     }
 
     private void stageBackup(RebuildEvidence evidence)
@@ -220,7 +221,7 @@ public final class RebuildOperation extends ResumableOperation {
 
     private void prepare() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "running the safety checks");
-        boolean prepared = run.request().step() == RebuildStep.COMMIT;
+        boolean prepared = OperationField.PREPARED.isSetIn(run.request());
         if (prepared) {
             takePreparation();
         } else {
@@ -388,7 +389,7 @@ public final class RebuildOperation extends ResumableOperation {
     private List<GateView> checkGates(RebuildEvidence evidence) {
         Set<GateId> overrides = GateStage.withoutLock(run).overrides();
         List<GateView> gates = new ArrayList<>(Gate.check(RebuildGates.GATES, evidence.context(), overrides));
-        if (run.request().step() == RebuildStep.PREPARE
+        if (run.request().kind() == OperationKind.PREPARE_REBUILD
                 && evidence.context().otherClusters().isEmpty()) {
             // The client has yet to stop the other members, and the commit checks that it has.
             gates.removeIf(gate -> gate.is(GateId.NO_QUORUM));
@@ -465,7 +466,7 @@ public final class RebuildOperation extends ResumableOperation {
     private OperationResult failWithoutData() {
         run.timerRenewal().disarm();
         restoredData.deleteStaged();
-        return run.fail(Notice.of("Rebuild failed.")
+        return run.fail(Notice.of(run.request().kind().displayName() + " failed.")
                 .withDetail("The data of the new cluster was deleted or replaced before the member became healthy."));
     }
 

@@ -13,15 +13,15 @@ import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.RebuildStep;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
 
 /**
- * Takes this host out of a rebuild that has not happened; see {@link RebuildStep#RELEASE}. Its success on the source is
+ * Takes this host out of a rebuild that has not happened; see {@link OperationKind#RELEASE}. Its success on the source is
  * the client's proof that the old members may be started again. Can be repeated after a crash.
  */
 public final class RebuildReleaseOperation extends Operation {
@@ -39,7 +39,7 @@ public final class RebuildReleaseOperation extends Operation {
         try {
             if (store.mayHaveCommittedRebuild() || hasNewCluster()) {
                 return OperationResult.refused(
-                        OperationKind.REBUILD,
+                        OperationKind.RELEASE,
                         List.of(GateView.fail(
                                 GateId.NOT_REBUILT, "The rebuild on this host is past its point of no return.")));
             }
@@ -52,7 +52,7 @@ public final class RebuildReleaseOperation extends Operation {
                 // An agent that has restarted since the preparation no longer knows that the staged data is of that.
                 replacement.restoredData().deleteStaged();
             }
-            if (run.request().step() == RebuildStep.RELEASE_AND_START) {
+            if (OperationField.START_ETCD.isSetIn(run.request())) {
                 lifecycle.starter().startOrFail();
             }
             if (stored.isPresent() && stored.get().isStopForRebuild()) {

@@ -52,7 +52,7 @@ public final class RebuildStopOperation extends Operation {
         run.events().enterPhase(Phase.CHECK, "running the safety checks");
         List<GateView> failedGates = Gate.failed(checkGates(GateStage.withoutLock(run)));
         if (!failedGates.isEmpty()) {
-            return OperationResult.refused(OperationKind.STOP, failedGates);
+            return OperationResult.refused(OperationKind.STOP_FOR_REBUILD, failedGates);
         }
         try {
             run.recordInvocationId();
@@ -65,13 +65,14 @@ public final class RebuildStopOperation extends Operation {
             run.advance(Phase.STOPPED, "recording that the member is stopped");
             return OperationResult.of(
                     OperationState.SUCCEEDED,
-                    Notice.of(run.node().memberName() + " is stopped for a rebuild.")
+                    Notice.of(run.node().memberName() + " is stopped, and kept from starting.")
                             .withNext(spell(Steps.START
                                     .withPurpose("To go on with its old data instead")
                                     .optional())));
         } catch (OperationAbortedException e) {
             // Only the client knows whether it is safe to go back, so the inhibitor stays until it releases this host.
-            return run.undo(e).withEtcdDown(OperationKind.STOP, "etcd may be stopped, or kept from starting.");
+            return run.undo(e)
+                    .withEtcdDown(OperationKind.STOP_FOR_REBUILD, "etcd may be stopped, or kept from starting.");
         }
     }
 

@@ -221,8 +221,9 @@ public final class RecoverOperation extends MemberReplacement {
                         run.events().recordHeartbeat();
                         reporter.reportIfDue(() -> "received " + progress.describe());
                     });
-            run.reportProgress("saved and verified a snapshot of " + label + " (" + FileSize.format(snapshot.bytes())
-                    + ", SHA-256 " + snapshot.sha256() + "): " + snapshot.path());
+            run.events()
+                    .reportMinor("saved and verified a snapshot of " + label + " (" + FileSize.format(snapshot.bytes())
+                            + ", SHA-256 " + snapshot.sha256() + "): " + snapshot.path());
         } catch (SnapshotException e) {
             throw OperationAbortedException.failed("Cannot take a snapshot of " + label, e);
         }
@@ -442,13 +443,11 @@ public final class RecoverOperation extends MemberReplacement {
         reportPlan(plan.added()
                 .map(memberId -> "would join as member " + memberId.hex() + ", which was added but never joined")
                 .orElseGet(() -> "would add " + context.configuredMember().name() + " as a new "
-                        + (context.addsLearner(plan) ? "learner" : "voter, because etcd would not accept a learner")));
-        if (context.addsLearner(plan)) {
-            events.enterPhase(
-                    Phase.PROMOTE,
-                    plan.staysLearner()
-                            ? "would not promote the new member, because the dead member was a learner"
-                            : "would promote the new member to a voter");
+                        + (context.addsLearner(plan)
+                                ? "member, which is a learner at first"
+                                : "voter, because etcd would not accept a learner")));
+        if (context.addsLearner(plan) && plan.staysLearner()) {
+            events.enterPhase(Phase.PROMOTE, "would not promote the new member, because the dead member was a learner");
         }
     }
 }

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.preflight.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
@@ -76,16 +77,22 @@ public final class StartOperation extends Operation {
             return OperationAbortedException.failed("Cannot release this host from the rebuild", e)
                     .toResult(OperationKind.START);
         }
+        boolean onlyVerifies = false;
         try {
             // Adopts any record of this member, regardless of the operation that wrote it.
-            run.findRecord();
+            onlyVerifies = run.findRecord().isEmpty()
+                    && run.findUnfinishedPredecessor().isEmpty()
+                    && observation.unit().filter(UnitState::isActive).isPresent();
         } catch (CoordinationException e) {
             log.warn("Starting etcd even though the disruption record is unreadable: {}", e.getMessage());
         }
         // Write the checkpoint first, so that after a crash here the agent starts etcd instead of keeping it down.
         run.advance(Phase.START, "starting etcd");
         if (stopped == null) {
-            return lifecycle.startAndVerify(run, null);
+            OperationResult result = lifecycle.startAndVerify(run, null);
+            return onlyVerifies && result.state() == OperationState.SUCCEEDED && !result.unfinished()
+                    ? OperationResult.skipped(result.notice())
+                    : result;
         }
         EarlyStart earlyStart = new EarlyStart(run, services, stop);
         return stopped.isContinuedBy(run.request())

@@ -307,6 +307,7 @@ final class RolloutWorker {
         OperationRequest request = OperationRequest.of(rollout.view().kind().operation())
                 .withTargetVersion(
                         rollout.targetVersion().map(EtcdVersion::toString).orElse(null))
+                .withRequestId(rollout.id())
                 .withReason(rollout.view().reason())
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
                 .withHook(rollout.view().hook())

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.DedupLogger;
@@ -14,12 +15,14 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.engine.Operations;
+import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
@@ -59,10 +62,12 @@ public final class Rollouts implements AutoCloseable {
     private final RolloutAuthorizer authorizer;
     private final HostChecks hostChecks;
     private final UpgradeSteps upgradeSteps;
+    private final RolloutHistory localHistory;
 
     // Used only by the loop thread.
     private final RolloutWorker worker;
     private final EndedRollouts endedRollouts;
+    private @Nullable RolloutView lastRecorded;
 
     private final Supplier<Optional<LocalNode>> node;
     private final Time time;
@@ -86,6 +91,7 @@ public final class Rollouts implements AutoCloseable {
             OperationServices services,
             Time time,
             EndedRollouts endedRollouts,
+            RolloutHistory localHistory,
             RolloutAuthorizer authorizer,
             HostChecks hostChecks,
             UpgradeSteps upgradeSteps,
@@ -94,6 +100,7 @@ public final class Rollouts implements AutoCloseable {
         this.hostChecks = hostChecks;
         this.upgradeSteps = upgradeSteps;
         this.endedRollouts = endedRollouts;
+        this.localHistory = localHistory;
         this.store = store;
         this.node = services.localEtcd()::node;
         this.time = time;
@@ -256,6 +263,11 @@ public final class Rollouts implements AutoCloseable {
         return store.history().stream().map(rollout -> rollout.view(leader)).toList();
     }
 
+    /** Returns the rollouts that this host has seen, without asking etcd. */
+    public List<HistoryEntry> requests() {
+        return localHistory.entries();
+    }
+
     /** Reads the latest rollout of this cluster from etcd. */
     public Optional<RolloutView> read() throws CoordinationException {
         return toLocalView(store.current());
@@ -351,6 +363,7 @@ public final class Rollouts implements AutoCloseable {
     /** Publishes and advances the rollout. Acts on state, not on events, so a missed event costs one poll interval. */
     private void process(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
         local.ifPresent(localNode -> worker.observe(current.filter(rollout -> rollout.belongsTo(localNode.cluster()))));
+        local.ifPresent(localNode -> record(current, localNode.cluster()));
         if (current.isEmpty()) {
             subscribers.clear();
             return;
@@ -380,6 +393,29 @@ public final class Rollouts implements AutoCloseable {
         if (local.isPresent()) {
             worker.advance(rollout, local.get().member(), leader);
         }
+    }
+
+    private void record(Optional<Rollout> stored, ClusterId cluster) {
+        RolloutView current = stored.filter(rollout -> rollout.belongsTo(cluster))
+                .map(rollout -> rollout.view(Optional.empty()))
+                .orElse(null);
+        if (current != null && current.equals(lastRecorded)) {
+            return;
+        }
+        List<RolloutView> rollouts = new ArrayList<>();
+        if (current != null && (lastRecorded == null || !lastRecorded.id().equals(current.id()))) {
+            try {
+                // This agent may have missed the end of the previous rollout, or several whole ones.
+                store.history().stream()
+                        .filter(rollout -> rollout.belongsTo(cluster))
+                        .forEach(rollout -> rollouts.add(rollout.view(Optional.empty())));
+            } catch (CoordinationException e) {
+                log.debug("The history may lack an earlier rollout: {}", e.getMessage());
+            }
+        }
+        Optional.ofNullable(current).ifPresent(rollouts::add);
+        localHistory.record(rollouts);
+        lastRecorded = current;
     }
 
     @Override

@@ -26,7 +26,8 @@ final class FileOperationStore implements OperationStore {
             return json.isEmpty()
                     ? Optional.empty()
                     : Optional.of(
-                            VersionedJson.read(json.get(), OperationCheckpoint.class, "the checkpoint " + file.path()));
+                            VersionedJson.read(json.get(), OperationCheckpoint.class, "the checkpoint " + file.path())
+                                    .migrate());
         } catch (IOException | CoordinationException e) {
             Notice notice = Notice.of("Cannot read the checkpoint " + file.path() + ": " + e.getMessage())
                     .withDetail(

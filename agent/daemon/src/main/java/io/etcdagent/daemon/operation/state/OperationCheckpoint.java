@@ -39,6 +39,8 @@ import org.jspecify.annotations.Nullable;
  * @param holdDownReason why etcd is being kept stopped until an operator starts it
  * @param outcome null while the operation is running; use {@link #findOutcome}
  * @param requestId see {@link OperationRequest#requestId}
+ * @param subject see {@link OperationRequest#subject}
+ * @param failure see {@link OperationRequest#failure}
  */
 @Json
 @RecordBuilder
@@ -67,7 +69,9 @@ public record OperationCheckpoint(
         @Nullable String holdDownReason,
         @Nullable OperationOutcome outcome,
         boolean allowOutage,
-        @Nullable String requestId) {
+        @Nullable String requestId,
+        @Nullable String subject,
+        @Nullable String failure) {
 
     private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
@@ -129,7 +133,21 @@ public record OperationCheckpoint(
                 /* holdDownReason= */ null,
                 /* outcome= */ null,
                 request.allowOutage(),
-                request.requestId());
+                request.requestId(),
+                request.subject(),
+                request.failure());
+    }
+
+    /**
+     * Translates what version 0.4.0 has written, and changes no other checkpoint. A restore of that version goes on as a
+     * rebuild, whose staged data names the backup.
+     */
+    OperationCheckpoint migrate() {
+        return toBuilder()
+                .kind(kind == OperationKind.STOP && acceptLoss != null ? OperationKind.STOP_FOR_REBUILD : kind)
+                .phase(phase.fromRecorded(kind))
+                .previous(previous == null ? null : previous.migrate())
+                .build();
     }
 
     public OperationCheckpoint withPhase(Phase newPhase) {
@@ -270,7 +288,7 @@ public record OperationCheckpoint(
 
     /** Returns whether this is a stop for a rebuild on another host that is still in effect. */
     public boolean isStopForRebuild() {
-        return isRunning() && kind == OperationKind.STOP && acceptLoss != null;
+        return isRunning() && kind == OperationKind.STOP_FOR_REBUILD;
     }
 
     /** Returns whether this is a running membership change that can still be undone. */

@@ -5,7 +5,6 @@ import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import java.util.Optional;
 import java.util.Set;
@@ -67,7 +66,7 @@ public interface OperationStore {
         try {
             return read().flatMap(OperationCheckpoint::findUnfinished)
                     .filter(checkpoint ->
-                            checkpoint.kind() == OperationKind.REBUILD && checkpoint.isCommittedMembershipChange())
+                            checkpoint.kind().isPartOfRebuild() && checkpoint.isCommittedMembershipChange())
                     .isPresent();
         } catch (OperationStoreException ignored) {
             return true;
@@ -86,7 +85,7 @@ public interface OperationStore {
         }
         // The new data has new IDs. A rebuilt cluster replaces the old one, and its backup may be of any version.
         return report.excluding(
-                operation.kind() == OperationKind.REBUILD
+                operation.kind().isPartOfRebuild()
                         ? Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED, Kind.VERSION_SKEW, Kind.CLUSTER_REPLACED)
                         : Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED));
     }

@@ -45,8 +45,8 @@ class AuthorizationTest {
     void localCaller_isNamedByUidAndUserName() {
         List<String> passwd = List.of("root:x:0:0::/root:/bin/sh", "toor:x:0:0::/:", "broken", "a:x:b");
         UnixListener.LocalUsers users = new UnixListener.LocalUsers(115, UnixListener.LocalUsers.parsePasswd(passwd));
-        assertEquals(new Caller("uid=0 (root) pid=123", "uid=0 (root)", Role.OPERATE), users.caller(0, 123));
-        assertEquals(new Caller("uid=7 pid=123", "uid=7", Role.OBSERVE), users.caller(7, 123));
+        assertEquals(new Caller("uid=0 (root) pid=123", "uid=0 (root)", Role.OPERATE, true), users.caller(0, 123));
+        assertEquals(new Caller("uid=7 pid=123", "uid=7", Role.OBSERVE, true), users.caller(7, 123));
         assertEquals(Role.OPERATE, users.caller(115, 123).role(), "the agent's user is an operator");
     }
 
@@ -118,5 +118,18 @@ class AuthorizationTest {
         Map<String, String> headers = Map.of("Content-Type", "application/json");
         Request request = new Request(route.method().name(), path, headers, "", new Caller("uid=1 pid=1", role));
         return ((Response.Document) router.handle(request)).status();
+    }
+
+    @Test
+    void sudoUser_isTakenOnlyFromLocalOperators() {
+        UnixListener.LocalUsers users = new UnixListener.LocalUsers(115, Map.of());
+        assertEquals(
+                "CORP\\a.b through sudo, uid=0 pid=1",
+                users.caller(0, 1).withSudoUser("CORP\\a.b").name());
+        assertEquals("uid=0 pid=1", users.caller(0, 1).withSudoUser("a uid=7").name());
+        assertEquals("uid=7 pid=1", users.caller(7, 1).withSudoUser("alice").name());
+        assertEquals(
+                "CN=controller",
+                new Caller("CN=controller", Role.OPERATE).withSudoUser("alice").name());
     }
 }

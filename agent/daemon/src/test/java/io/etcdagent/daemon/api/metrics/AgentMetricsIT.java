@@ -242,7 +242,8 @@ class AgentMetricsIT {
                 "now",
                 10,
                 Samples.operation(OperationKind.RESTART, OperationState.SUCCEEDED, Phase.CLEANUP, ""),
-                null);
+                null,
+                true);
     }
 
     private static CertificateInfo certificate(boolean trustAnchor, long expirySeconds) {

@@ -171,6 +171,6 @@ class EventCountersTest {
 
     private static OperationEvent event(long millis, Phase phase, OperationState state, GateView... gates) {
         OperationView operation = Samples.operation(OperationKind.RESTART, state, phase, "message", gates);
-        return new OperationEvent(1, "now", millis, operation, null);
+        return new OperationEvent(1, "now", millis, operation, null, true);
     }
 }

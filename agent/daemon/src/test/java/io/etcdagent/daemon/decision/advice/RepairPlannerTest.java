@@ -398,7 +398,7 @@ public final class RepairPlannerTest {
                         ClusterFixture.id(2).hex(),
                         "m2",
                         "m2",
-                        Phase.HOOK,
+                        Phase.STOPPED,
                         "",
                         "",
                         ""))

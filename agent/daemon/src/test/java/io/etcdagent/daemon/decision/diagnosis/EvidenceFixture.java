@@ -252,7 +252,7 @@ public final class EvidenceFixture {
 
     EvidenceFixture stoppedForMaintenance() {
         lastOperation = Optional.of(
-                new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.HOOK, Optional.empty()));
+                new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.STOPPED, Optional.empty()));
         return this;
     }
 

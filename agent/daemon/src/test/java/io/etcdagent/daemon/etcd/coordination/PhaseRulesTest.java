@@ -16,12 +16,13 @@ import org.junit.jupiter.params.provider.EnumSource;
 /** Checks every rule for every kind and phase. A new phase needs a row in the table. */
 class PhaseRulesTest {
 
-    private static final Set<OperationKind> ONLINE_KINDS =
-            EnumSet.of(OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM, OperationKind.REMOVE);
+    private static final Set<OperationKind> ONLINE_KINDS = EnumSet.of(
+            OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM, OperationKind.CHECK_JOIN, OperationKind.REMOVE);
     private static final Set<OperationKind> EXPLICIT_START_KINDS = EnumSet.of(
             OperationKind.STOP_FOR_COMMAND,
             OperationKind.STOP_FOR_REBOOT,
             OperationKind.STOP,
+            OperationKind.STOP_FOR_REBUILD,
             OperationKind.REBOOT_LOCK,
             OperationKind.GUARD);
     private static final Set<OperationKind> REPLACEMENT_KINDS = EnumSet.of(
@@ -29,6 +30,8 @@ class PhaseRulesTest {
             OperationKind.REMOVE,
             OperationKind.RECOVER,
             OperationKind.REBUILD,
+            OperationKind.RESTORE,
+            OperationKind.PREPARE_REBUILD,
             OperationKind.JOIN);
 
     /**
@@ -46,7 +49,8 @@ class PhaseRulesTest {
             DEFRAGMENT   x - - - - - -
             RESCUE_TIMER x x - - - - -
             STOP         x x x - x - -
-            HOOK         x x x x x - -
+            HOOK         x x x x - - -
+            STOPPED      x x x x x - -
             REMOVE       x x x x - x -
             MOVE_ASIDE   x x x x - x -
             ADD          x x x x - x -

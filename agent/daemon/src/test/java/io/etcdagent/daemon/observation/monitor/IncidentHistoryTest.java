@@ -7,6 +7,7 @@ import static io.etcdagent.daemon.testing.Observations.voter;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 
+import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
@@ -30,6 +31,7 @@ import io.etcdagent.daemon.testing.Observations;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -139,12 +141,16 @@ class IncidentHistoryTest {
     }
 
     private static State maintenanceOf(int number) {
-        return maintenanceOf(number, Phase.STOPPED);
+        return maintenanceOf(number, Phase.HOOK);
     }
 
     private static State maintenanceOf(int number, Phase phase) {
-        Disruption disruption = new Disruption(
-                "op", OperationKind.RESTART, "c", id(number).hex(), "m" + number, "host", phase, "", "root", "");
+        return maintenanceOf(number, OperationKind.RESTART, phase);
+    }
+
+    private static State maintenanceOf(int number, OperationKind kind, Phase phase) {
+        Disruption disruption =
+                new Disruption("op", kind, "c", id(number).hex(), "m" + number, "host", phase, "", "root", "");
         return new State.Present(new StoredDisruption(disruption, 1, 1));
     }
 
@@ -372,5 +378,103 @@ class IncidentHistoryTest {
 
         assertEquals(100, incidents.size());
         assertEquals(incidents, history.list());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"REBOOT_LOCK, STOPPED, true", "RESTART, HOOK, true", "STOP, STOPPED, false"})
+    void hostStaysOff_isAnIncidentOnlyAfterPlannedReboot(OperationKind kind, Phase phase, boolean incident) {
+        record = maintenanceOf(3, kind, phase);
+        check(110, SILENT);
+        check(1);
+        assertIncidents();
+
+        check(130, SILENT);
+        check(1);
+        assertIncidents(incident ? new String[] {"member-down [m3] 650s x1"} : new String[0]);
+    }
+
+    private void restoreStep(OperationKind kind, OperationState state, Phase phase) {
+        history.onOperation(Samples.operation(kind, state, phase, ""));
+    }
+
+    private void loseQuorum(int checks) {
+        check(checks, partitioned(1, 9), unreachable(2).withLiveness(Liveness.UNKNOWN), SILENT);
+    }
+
+    @Test
+    void restore_betweenTwoOutages_addsToNeither() {
+        loseQuorum(2);
+        check(1);
+        // Another member is stopped before the request reaches this host.
+        check(1, EXITED);
+        restoreStep(OperationKind.STOP_FOR_REBUILD, OperationState.RUNNING, Phase.STOP);
+        restoreStep(OperationKind.STOP_FOR_REBUILD, OperationState.SUCCEEDED, Phase.STOPPED);
+        loseQuorum(10);
+        restoreStep(OperationKind.RELEASE, OperationState.SUCCEEDED, Phase.QUEUE);
+        loseQuorum(1);
+        term++;
+        check(1);
+        loseQuorum(2);
+        check(3);
+
+        assertIncidents("no-quorum [m2, m3] 20s x2");
+    }
+
+    @Test
+    void restore_refusedOrAbandoned_hidesNoOutage() {
+        restoreStep(OperationKind.RESTORE, OperationState.REFUSED, Phase.CHECK);
+        check(1, EXITED);
+        check(1);
+        restoreStep(OperationKind.PREPARE_REBUILD, OperationState.SUCCEEDED, Phase.CHECK);
+        loseQuorum(70);
+        check(1);
+
+        assertIncidents("no-quorum [m2, m3] 350s x1", "member-down [m3] 5s x1");
+    }
+
+    @Test
+    void recovery_rightAfterFailure_keepsTheIncident() {
+        check(1, EXITED);
+        record = maintenanceOf(3, OperationKind.RECOVER, Phase.ADD);
+        check(1, EXITED);
+        check(1);
+
+        assertIncidents("member-down [m3] 10s x1");
+    }
+
+    @Test
+    void localTimeout_countsExceptInFirstCheck() {
+        for (int i = 0; i < 2; i++) {
+            check(1, unreachable(1).withLiveness(Liveness.UNKNOWN));
+            check(1);
+        }
+
+        assertIncidents("member-down [m1] 5s x1");
+    }
+
+    @Test
+    void restore_anotherCommandTakesOver_listsWhatWasWithheld() {
+        restoreStep(OperationKind.PREPARE_REBUILD, OperationState.SUCCEEDED, Phase.CHECK);
+        loseQuorum(3);
+        check(1);
+        assertIncidents();
+
+        history.onOperation(
+                Samples.operation(OperationKind.RELEASE, OperationState.RUNNING, Phase.QUEUE, "").toBuilder()
+                        .requestId("another")
+                        .build());
+
+        assertIncidents("no-quorum [m2, m3] 15s x1");
+    }
+
+    @Test
+    void restore_duringOutage_leavesItsCause() {
+        loseQuorum(4);
+        restoreStep(OperationKind.RESTORE, OperationState.RUNNING, Phase.STOP);
+        check(2, unreachable(1).withLiveness(Liveness.DEAD), unreachable(2).withLiveness(Liveness.DEAD), EXITED);
+        restoreStep(OperationKind.RESTORE, OperationState.SUCCEEDED, Phase.CLEANUP);
+        check(1);
+
+        assertIncidents("no-quorum [m2, m3] 30s x1");
     }
 }

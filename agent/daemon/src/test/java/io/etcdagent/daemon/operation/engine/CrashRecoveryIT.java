@@ -239,8 +239,8 @@ class CrashRecoveryIT {
 
     @Test
     void reconcile_membersDifferAfterReboot_failsVerification() throws Exception {
-        store.checkpoint =
-                Optional.of(EngineFixture.checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, null, null, "previous-boot")
+        store.checkpoint = Optional.of(
+                EngineFixture.checkpoint(OperationKind.REBOOT_LOCK, Phase.STOPPED, null, null, "previous-boot")
                         .withBaseline(new OperationCheckpoint.Baseline(false, List.of("abc"), 0)));
         memberHealthy = true;
 
@@ -367,14 +367,14 @@ class CrashRecoveryIT {
     @Test
     void reconcile_rebootLock_isHeldUntilHealthyAfterReboot() throws Exception {
         CrashRecovery crashRecovery = newCrashRecovery();
-        simulateCrash(OperationKind.REBOOT_LOCK, Phase.HOOK);
+        simulateCrash(OperationKind.REBOOT_LOCK, Phase.STOPPED);
         memberHealthy = true;
         assertInstanceOf(PendingWork.Maintenance.class, reconcile(crashRecovery));
         assertEquals(0, unit.startCount());
 
         memberHealthy = false;
         store.checkpoint =
-                Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.HOOK, "run-1", null, "previous-boot"));
+                Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.STOPPED, "run-1", null, "previous-boot"));
         assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
         memberHealthy = true;
 
@@ -387,14 +387,14 @@ class CrashRecoveryIT {
     /** If the record stayed incomplete, repeated requests for the lock would be refused until it was released. */
     @Test
     void reconcile_rebootLockWithIncompleteRecord_completesRecord() throws Exception {
-        simulateCrash(OperationKind.REBOOT_LOCK, Phase.HOOK);
+        simulateCrash(OperationKind.REBOOT_LOCK, Phase.STOPPED);
         fixture.writeRecord(OperationKind.REBOOT_LOCK, Phase.RECORD);
 
         assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
 
         DisruptionRecord record =
                 fixture.newEngine(unit, this::observe, store, time).disruptionRecord();
-        assertEquals(Phase.HOOK, record.read().orElseThrow().disruption().phase());
+        assertEquals(Phase.STOPPED, record.read().orElseThrow().disruption().phase());
     }
 
     /** The quorum may depend on this member. */
@@ -411,7 +411,7 @@ class CrashRecoveryIT {
     @Test
     void reconcile_recoveryOfStoppedMemberWithoutQuorum_allowsStart() throws Exception {
         store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)
-                .withPrevious(checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null)));
+                .withPrevious(checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1", null)));
 
         assertInstanceOf(PendingWork.Maintenance.class, reconcileWithoutQuorum());
 

@@ -104,7 +104,7 @@ final class OperationHistoryTest {
     void resultAfterAgentRestart_followsCheckpointAndPendingWork() {
         PendingWork noPendingWork = new PendingWork.None();
         OperationCheckpoint interrupted = checkpoint(OperationKind.RESTART, Phase.START, null, null);
-        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, null, null);
+        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.STOPPED, null, null);
 
         assertOutcome(
                 OperationState.SUCCEEDED,
@@ -191,14 +191,25 @@ final class OperationHistoryTest {
         assertEquals("finishing", events.get(2).operation().message());
     }
 
-    /** Operation IDs start with the time of the request. */
     @Test
     void read_returnsLatestFirstAndSkipsUnreadableFiles() throws Exception {
         Instant noon = Instant.parse("2026-11-27T12:00:00Z");
-        List<String> ids = Stream.of(noon.plusSeconds(1), noon, noon.minus(Duration.ofHours(9)))
-                .map(instant -> Operations.newId(new FakeTime(() -> 0, () -> instant)))
+        List<String> ids = Stream.of(
+                        noon.plusSeconds(1),
+                        noon.plusMillis(2),
+                        noon.plusMillis(1),
+                        noon,
+                        noon.minus(Duration.ofHours(9)))
+                .map(instant -> {
+                    Time then = new FakeTime(() -> 0, () -> instant);
+                    String id = Operations.newId(then);
+                    history.add(
+                            new OperationEvents(
+                                    newCheckpoint(id, request(OperationKind.RESTART)), "m1", newHeartbeat(), then),
+                            KEY);
+                    return id;
+                })
                 .toList();
-        ids.forEach(this::addOperation);
         Files.writeString(file("20261127-040000-00000000"), "{\"version\":9,\"operation\":\"x\"}\n");
         Files.writeString(file("20261127-050000-00000000"), "");
         assertEquals(

@@ -46,7 +46,7 @@ class OperationCheckpointTest {
     @Test
     void keepsMemberDown_onlyAfterStopOperationStoppedEtcd() {
         assertEquals(
-                Set.of(Phase.STOP, Phase.HOOK),
+                Set.of(Phase.STOP, Phase.STOPPED),
                 matchingPhases(OperationKind.STOP, OperationCheckpoint::keepsMemberDown));
         assertEquals(NO_PHASES, matchingPhases(OperationKind.RESTART, OperationCheckpoint::keepsMemberDown));
         assertEquals(NO_PHASES, matchingPhases(OperationKind.START, OperationCheckpoint::keepsMemberDown));
@@ -89,7 +89,7 @@ class OperationCheckpointTest {
     /** An agent that crashes during the recovery must not start a member that is stopped for maintenance. */
     @Test
     void keepsMemberDown_uncommittedRecovery_inheritsFromPreviousStop() {
-        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null);
+        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1", null);
         OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null);
 
         assertTrue(recovery.withPrevious(stop).keepsMemberDown());

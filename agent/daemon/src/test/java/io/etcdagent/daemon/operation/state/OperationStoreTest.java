@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class OperationStoreTest {
 
-    private static final OperationCheckpoint STOP = checkpoint(OperationKind.STOP, Phase.HOOK, "run-1", null);
+    private static final OperationCheckpoint STOP = checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1", null);
 
     @TempDir
     Path directory;
@@ -78,7 +78,8 @@ class OperationStoreTest {
         OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
 
         assertTrue(checkpoint.keepsMemberDown());
-        assertEquals(json.replace("mismatch", "allowOutage"), VersionedJson.write(checkpoint));
+        assertEquals(
+                json.replace("mismatch", "allowOutage").replace("hook", "stopped"), VersionedJson.write(checkpoint));
     }
 
     /** Treating a malformed file as "no operation is running" could leave a member down. */
@@ -109,5 +110,18 @@ class OperationStoreTest {
 
     private OperationStore store(String name) {
         return OperationStore.of(new AtomicFile(directory.resolve(name)));
+    }
+
+    @Test
+    void read_stopForRebuildOfPreviousRelease_getsItsOwnKind() throws Exception {
+        Files.writeString(directory.resolve("checkpoint"), """
+                {"version":1,"operationId":"op-1","kind":"stop","state":"running","phase":"hook","acceptLoss":["m1"],\
+                "clusterId":"cdf8","memberId":"11","settleMillis":2000,"overrides":[],"reason":"",\
+                "requestedBy":"uid 0","startedAt":"2026-11-23T12:00:00Z","oldDataRedundant":false}""");
+
+        OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
+
+        assertTrue(checkpoint.isStopForRebuild());
+        assertTrue(checkpoint.keepsMemberDown());
     }
 }

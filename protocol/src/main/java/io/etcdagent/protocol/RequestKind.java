@@ -1,0 +1,50 @@
+package io.etcdagent.protocol;
+
+import org.jspecify.annotations.Nullable;
+
+/**
+ * What an operator has asked for. Invariant: a kind is declared after those of its parts, so the greatest one names the
+ * whole. A restore, for example, includes joins.
+ */
+public enum RequestKind implements WireEnum {
+    START("start", ""),
+    STOP("stop", ""),
+    STOP_AND_START("stop and start", ""),
+    GUARDED_RESTART("guarded restart", ""),
+    GUARDED_REBOOT("guarded reboot", ""),
+    RESTART("restart", "with"),
+    REBOOT("reboot", "after"),
+    DEFRAGMENT("defragmentation", ""),
+    CLEAR_ALARM("NOSPACE cleanup", ""),
+    LEAVE("leave", ""),
+    REMOVE("removal", "of"),
+    RECOVER("recovery", ""),
+    JOIN("join", "in place of"),
+    REBUILD("rebuild", ""),
+    RESTORE("restore", "of"),
+    ROLLING_RESTART("rolling restart", "with"),
+    ROLLING_REBOOT("rolling reboot", ""),
+    ROLLING_DEFRAGMENT("rolling defragmentation", ""),
+    UPGRADE("upgrade", "to");
+
+    private final String noun;
+    private final String preposition;
+
+    RequestKind(String noun, String preposition) {
+        this.noun = noun;
+        this.preposition = preposition;
+    }
+
+    /** Returns the operator's words, such as {@code restore of etcd.db}. */
+    public String describe(@Nullable String subject) {
+        return subject == null || preposition.isEmpty() ? noun : noun + " " + preposition + " " + subject;
+    }
+
+    public boolean isRollout() {
+        return compareTo(ROLLING_RESTART) >= 0;
+    }
+
+    public boolean createsCluster() {
+        return this == REBUILD || this == RESTORE;
+    }
+}
