@@ -332,7 +332,7 @@ history_has() {
         [ $# = 3 ] || return 0
         delay=$(($(date -u -d "$day $time" +%s) - $3))
         [ "${delay#-}" -gt 30 ] || return 0
-    done < <(sed -z 's/\n  */ /g' <<<"$output" | grep -E -- "$2")
+    done < <(sed -z 's/\n  */ /g' <<<"$output" | awk '/[(]UTC[)]$/ { day = $1; next } { print day, $0 }' | grep -E -- "$2")
     fail "the history of $1 lacks '$2'${3:+ at $(date -u -d "@$3" +%T)}: $output"
 }
 

@@ -59,6 +59,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/restore.sh"
 # shellcheck source=packaging/tests/hosts/maintenance.sh
 . "$lib_directory/maintenance.sh"
+# shellcheck source=packaging/tests/hosts/history.sh
+. "$lib_directory/history.sh"
 # shellcheck source=packaging/tests/hosts/runbook.sh
 . "$lib_directory/runbook.sh"
 # shellcheck source=packaging/tests/hosts/release.sh

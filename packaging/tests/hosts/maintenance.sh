@@ -48,6 +48,7 @@ scenario_maintenance_data_moved_under_etcd() {
     assert output_contains 'deleted or replaced' || return 1
     assert on_host host2 systemctl stop neighbor || return 1
     run_printed_step host2 || return 1
+    assert output_lacks 'Next: to start' || return 1
     ends_incident
 }
 
@@ -165,6 +166,7 @@ scenario_maintenance_local_client_killed() {
     assert clear_breakpoint host2 || return 1
     shows_first_screen host2 'etcd-agentctl start' || return 1
     run_printed_step host2 || return 1
+    assert output_lacks 'Next: to start' || return 1
 
     start_job host2 etcd-agentctl restart --reboot --yes -- sh -c 'echo running; exec sleep 600'
     signal_job KILL '^running' || return 1
@@ -183,6 +185,7 @@ scenario_maintenance_host_stays_off() {
     assert output_contains 'host2 has not returned' || return 1
     step=$(grep -o 'etcd-agentctl restart .*' <<<"$output")
     assert exits_with 3 ctl host3 restart --dry-run || return 1
+    assert await 60 history_mentions host3 'host2 was not back 10 min after its planned reboot' || return 1
     assert complete_reboot host2 || return 1
     assert await_idle_cluster || return 1
     assert make_leader host1 || return 1

@@ -179,7 +179,7 @@ scenario_remote_causes_without_quorum() {
     assert output_lacks 'etcd-agentctl health' && assert on_host host3 sh -c 'chmod 0600 /etc/ssl/etcd/ssl/*; systemctl restart --no-block etcd' &&
         assert exits_with 0 on_admin sh -c "$(grep -o -m 1 'etcd-agentctl --host ssh://deploy@host2 start' <<<"$output")" && ends_incident &&
         assert exits_with 0 remotely history && assert output_contains 'member-down: host2' && assert output_contains 'Seen by host1, ' &&
-        assert exits_with 0 remotely history "$(grep -oE '[0-9]{8}-[0-9]{6}-[0-9a-f]{8}' <<<"$output" | tail -n 1)"
+        assert exits_with 0 remotely history "$(grep -owE '[0-9a-f]{8}' <<<"$output" | tail -n 1)"
 }
 
 scenario_remote_rebuild_after_two_lost_disks() {

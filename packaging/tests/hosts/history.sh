@@ -1,0 +1,151 @@
+# shellcheck shell=bash
+# Host scenarios for the history. Sourced after maintenance.sh, whose fixtures they use. Needs three hosts.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+# Compares the whole history, so it begins by clearing what earlier scenarios have recorded.
+scenario_history_of_a_week() {
+    local backup rollout
+    assert etcdctl_with_long_timeout host1 del --prefix /etcd-agent/rollouts/ >/dev/null || return 1
+    assert for_each_host forget_history || return 1
+    assert await_idle_cluster || return 1
+    assert create_operator || return 1
+    assert make_leader host1 || return 1
+    assert exits_with 0 on_all_hosts rolling-restart -y --settle 0 --reason CHG-1 || return 1
+    rollout=$(first_id)
+    assert exits_with 0 ctl host1 restart --if-required || return 1
+    for _ in {2..100}; do assert restart_is_skipped host1 || return 1; done
+
+    assert make_leader host1 || return 1
+    assert for_each_host install_patch_script || return 1
+    patches_all_hosts 'host2 host3 host1' on_admin sh -c "$patch_day --yes --reason CHG-2 -- /usr/local/bin/patch s3cret" || return 1
+    assert await_idle_cluster || return 1
+    expected_down=()
+
+    # host1 was rebooted last, so it does not lead, and its failures cause no election.
+    assert on_host host1 systemctl kill -s KILL etcd || return 1
+    assert await 60 history_mentions host1 'member-down: host1' || return 1
+    ends_incident || return 1
+    assert exits_with 0 ctl host1 defragment || return 1
+    assert await_idle_cluster || return 1
+
+    assert on_host host1 systemctl stop etcd || return 1
+    assert replace_directory host1 /var/lib/etcd /var/lib/snapshot || return 1
+    assert start_and_await_panic host1 || return 1
+    shows_first_screen host1 'rolled back' || return 1
+    assert await 60 history_mentions host1 'rolled back' || return 1
+    run_printed_step host1 recover || return 1
+    assert is_one_screen || return 1
+    ends_incident || return 1
+
+    assert take_old_backup || return 1
+    cancel_during_stop INT || return 1
+    restore_completes "$backup" --reason CHG-3 || return 1
+
+    history_is "$admin_host" --host "$ssh_hosts" <<'END' || return 1
+rolling restart: host3, host2, host1 (CHG-1)
+reboot after patch: host2, host3, host1 (CHG-2)
+member-down: host1 etcd on host1 has recently exited: killed by a signal.
+defragmentation: host1
+member-down: host1 host1 is down because its data was rolled back.
+recovery: host1
+restore of BACKUP undone
+restore of BACKUP (CHG-3)
+END
+    history_is host1 <<'END' || return 1
+rolling restart: host3, host2, host1 (CHG-1)
+reboot after patch: host1 (CHG-2)
+member-down: host1 etcd on host1 has recently exited: killed by a signal.
+defragmentation: host1
+member-down: host1 host1 is down because its data was rolled back.
+recovery: host1
+restore of BACKUP undone
+restore of BACKUP (CHG-3)
+END
+    assert exits_with 0 ctl host3 history "$rollout" || return 1
+    log "$output"
+    assert output_contains 'Requested by deploy through sudo' || return 1
+    assert exits_with 3 ctl host3 cancel "$rollout" || return 1
+    assert every_listed_id_is_found || return 1
+    assert exits_with 1 on_host host2 sh -c 'grep -r s3cret /var/lib/etcd-agent || journalctl -u etcd-agent | grep s3cret' || return 1
+    assert api_reports host1 /metrics 'etcd_agent_operations_total{kind="restore",outcome="succeeded"} 1'
+}
+
+scenario_history_of_maintenance() {
+    local stop
+    expected_down=(host2)
+    assert create_operator || return 1
+    assert make_leader host1 || return 1
+    assert exits_with 0 on_host host2 runuser -u ops -- sudo etcd-agentctl stop --reason 'more memory' || return 1
+    stop=$(first_id)
+    for _ in 1 2 3; do assert exits_with 3 ctl host3 restart || return 1; done
+    assert exits_with 1 ctl host1 history "$stop" || return 1
+    log "$output"
+    run_printed_step host1 || return 1
+    assert output_contains 'Requested by ops through sudo' || return 1
+    for _ in 1 2; do assert exits_with 0 ctl host2 start --settle 0 || return 1; done
+    assert exits_with 1 ctl host2 restart --settle 0 -- false || return 1
+    assert exits_with 0 ctl host1 rolling-restart -y --if-required || return 1
+    assert exits_with 0 ctl host1 history "$(first_id)" || return 1
+    log "$output"
+
+    assert enable_guard host2 || return 1
+    assert restart_etcd host2 || return 1
+    assert await_idle_cluster || return 1
+    assert on_host host2 systemctl --no-block reboot || return 1
+    assert complete_reboot host2 || return 1
+    assert await_idle_cluster || return 1
+    assert await 30 history_mentions host2 'guarded reboot: host2' || return 1
+
+    since='more memory' history_is "$admin_host" --host "$ssh_hosts" <<'END'
+stop and start: host2 (more memory)
+restart refused 3 times: host3
+restart with false failed: host2
+guarded restart: host2
+guarded reboot: host2
+END
+}
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+forget_history() {
+    on_host "$1" sh -ec 'systemctl stop etcd-agent; cd /var/lib/etcd-agent; rm -rf operations incidents.json rollouts.json; systemctl start etcd-agent'
+}
+
+first_id() { grep -m 1 -oE '[0-9]{8}-[0-9]{6}-[0-9a-f]{8}' <<<"$output" | head -n 1; }
+
+# The script takes the snapshot of the disk that is restored later in the week.
+install_patch_script() { on_host "$1" install -m 0755 /dev/stdin /usr/local/bin/patch <<<$'#!/bin/sh\ncp -aT /var/lib/etcd /var/lib/snapshot'; }
+
+# Sends the request of 'restart --if-required', without a JVM's time to start.
+restart_is_skipped() {
+    output=$(curl -s --max-time 20 --unix-socket "/proc/$(host_init_pid "$1")/root/run/etcd-agent/agent.sock" \
+        -H 'Content-Type: application/json' -d '{"kind":"restart","ifRequired":true}' http://agent/v1/operations)
+    output=$(api "$1" "/v1/operations/$(first_id)/events")
+    output_contains '"skipped":true'
+}
+
+# Succeeds if $output fits 80 by 24 with the prompts before and after it. What a terminal has overwritten does not count.
+is_one_screen() { [ "$(sed -e 's/.*\x1b\[K//' -e 's/\x1b\[[0-9;]*m//g' <<<"$output" | fold -w 80 | wc -l)" -le 22 ]; }
+
+# history_is HOST [OPTION…]: compares the history with the input, from the line that has $since if that is set. Leaves out what
+# differs between runs: dates, times, durations, IDs, and which hosts have noticed a brief outage.
+history_is() {
+    local expected
+    expected=$(cat)
+    assert exits_with 0 on_host "$1" env COLUMNS=80 etcd-agentctl "${@:2}" history || return 1
+    log "$output"
+    output=$(sed -n "/${since:-.}/,\$p" <<<"$output")
+    assert is_one_screen || return 1
+    assert [ "$(wc -L <<<"$output")" -le 80 ] || return 1
+    assert diff <(echo "$expected") <(sed -E -e '/^[0-9-]+ [(]UTC[)]$/d' -e 's/^[0-9:]{8}.{20}//' <<<"$output" |
+        sed -E -z -e 's/\n +/ /g' -e 's/etcd-[0-9TZ]+-r[0-9]+[.]db/BACKUP/g' -e 's/ Seen by [^.]*[.]//g') >&2
+}
+
+every_listed_id_is_found() {
+    local id
+    for id in $(on_all_hosts history | grep -owE '[0-9a-f]{8}'); do
+        exits_with 0 on_all_hosts history "$id" || return 1
+        log "$output"
+        output_contains 'Requested by' || return 1
+    done
+}
