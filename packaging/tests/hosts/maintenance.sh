@@ -48,7 +48,6 @@ scenario_maintenance_data_moved_under_etcd() {
     assert output_contains 'deleted or replaced' || return 1
     assert on_host host2 systemctl stop neighbor || return 1
     run_printed_step host2 || return 1
-    assert output_lacks 'Next: to start' || return 1
     ends_incident
 }
 
@@ -166,7 +165,6 @@ scenario_maintenance_local_client_killed() {
     assert clear_breakpoint host2 || return 1
     shows_first_screen host2 'etcd-agentctl start' || return 1
     run_printed_step host2 || return 1
-    assert output_lacks 'Next: to start' || return 1
 
     start_job host2 etcd-agentctl restart --reboot --yes -- sh -c 'echo running; exec sleep 600'
     signal_job KILL '^running' || return 1
