@@ -89,6 +89,7 @@ public final class Shell {
         Output run() throws ApiException, RequestRefusedException, EtcdException, AgentUnreachableException;
     }
 
+    private String lastOperationId = "";
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;
     private final Listener listener;
@@ -309,6 +310,7 @@ public final class Shell {
             throws ApiException, RequestRefusedException, AgentUnreachableException {
         OperationView operation = submit(host, request);
         String id = operation.id();
+        lastOperationId = id;
         long deadline = scheduler.deadlineAfter(FOLLOW_TIMEOUT);
         while (operation.state() == OperationState.RUNNING && scheduler.nanos() < deadline) {
             scheduler.sleep(POLL_INTERVAL, "follow", id);
@@ -320,6 +322,11 @@ public final class Shell {
             }
         }
         return operation;
+    }
+
+    /** Returns the ID of the latest operation that this shell has run. The agent does not list a dry run. */
+    public String lastOperationId() {
+        return lastOperationId;
     }
 
     private static Output format(Invocation invocation, OperationView operation) {

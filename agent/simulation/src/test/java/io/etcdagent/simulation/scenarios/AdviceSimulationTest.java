@@ -93,10 +93,15 @@ class AdviceSimulationTest {
         private void runWithConsent(SimulatedHost host, String line) throws ApiException, RequestRefusedException {
             Shell.Output output = shell.run(host, line);
             if (output.outcome() == Outcome.REFUSED) {
-                String names = fixture.lastOperation(host).gates().stream()
-                        .flatMap(gate -> Stream.ofNullable(gate.loss()))
-                        .flatMap(List::stream)
-                        .collect(Collectors.joining(","));
+                String names =
+                        host
+                                .call(api -> api.operations().operation(shell.lastOperationId()))
+                                .orElseThrow()
+                                .gates()
+                                .stream()
+                                .flatMap(gate -> Stream.ofNullable(gate.loss()))
+                                .flatMap(List::stream)
+                                .collect(Collectors.joining(","));
                 assertFalse(names.isEmpty(), output.summary());
                 output = shell.run(host, line + " --accept-loss " + names);
             }
