@@ -121,7 +121,9 @@ final class Quickstart {
 
     private void rollBackAndRecover(TestAgent victim, DataDirectorySnapshot oldDisk)
             throws IOException, InterruptedException, AgentException {
-        System.out.println("Killing etcd on " + victim.name() + ", and putting back its data from before step 3");
+        // The agent notes the member's position only every few seconds, and step 3 can be faster than that.
+victim.awaitHighWaterMark();
+System.out.println("Killing etcd on " + victim.name() + ", and putting back its data from before step 3");
         victim.destroyEtcd();
         oldDisk.restore();
         runCtl(victim, DEGRADED, "health");

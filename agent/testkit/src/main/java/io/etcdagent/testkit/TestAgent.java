@@ -1,5 +1,6 @@
 package io.etcdagent.testkit;
 
+import java.util.regex.Pattern;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
@@ -396,4 +397,16 @@ public final class TestAgent {
             awaitEtcdExit(etcdProcess);
         });
     }
+
+/** Waits until the agent has saved its member's present position, so that it would find a rollback behind that. */
+public void awaitHighWaterMark() {
+long index = findNumber("\"raftIndex\":(\\d+)", new Etcdctl(endpoint()).run("endpoint", "status", "-w=json"));
+Path file = stateDirectory().resolve("high-water.json");
+Await.until(name + " has saved its high-water mark", READY_TIMEOUT,
+() -> Files.exists(file) && findNumber("(?s)\"localMark\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
+}
+
+private static long findNumber(String regex, String text) {
+return Long.parseLong(Pattern.compile(regex).matcher(text).results().findFirst().orElseThrow().group(1));
+}
 }
