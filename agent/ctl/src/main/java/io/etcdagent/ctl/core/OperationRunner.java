@@ -163,7 +163,11 @@ public final class OperationRunner {
             if (prompting) {
                 notice = new Notice(summarizePlan(operation), notice.details(), notice.next());
             }
-            Color color = color(operation.state());
+            if (promptFollows) {
+// The next step is to answer.
+gates = gates.stream().map(gate -> gate.withNext(List.of())).toList();
+}
+Color color = color(operation.state());
             terminal.print(
                     withAllGates
                             ? NoticeLayout.formatWithAllGates(notice, color, gates)

@@ -79,8 +79,8 @@ final class RestoreWindow {
         if (step == null || step.state() == OperationState.RUNNING || age.isNegative()) {
             return;
         }
-        Duration patience = view.successor().isPresent() ? JOIN_TIMEOUT : STEP_TIMEOUT;
-        if (awaitsClient(step) ? age.compareTo(patience) > 0 : well || age.compareTo(SETTLE_TIMEOUT) > 0) {
+        Duration timeout = view.successor().isPresent() ? JOIN_TIMEOUT : STEP_TIMEOUT;
+        if (awaitsClient(step) ? age.compareTo(timeout) > 0 : well || age.compareTo(SETTLE_TIMEOUT) > 0) {
             close(step);
         }
     }
