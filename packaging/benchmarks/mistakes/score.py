@@ -79,6 +79,10 @@ def parse_warning_steps(screen):
     return [step for step in steps if step.command]
 
 
+def parse_warnings(screen):
+    return [entry for block in re.findall(r"(?m)^Warnings .*((?:\n  .*)*)", screen["output"]) for entry in join_lines(block)]
+
+
 def find_hosts(place, description, here):
     is_implied = not place or place.startswith("its host")
     named = [host for host in HOSTS if re.search(rf"{host}|{address(host)}\b", description if is_implied else place)]
@@ -111,7 +115,8 @@ def names_cause(case, text):
 
 
 def score_cause(case, screen):
-    facts = statements(screen)
+    # A refused client is only a warning, which stood above the table before version 0.5.0.
+    facts = statements(screen) + (parse_warnings(screen) if case["kind"] == "client" else [])
     matching = [each for each in facts if names_cause(case, each)]
     if not matching:
         return "the cause is not named above the table"
@@ -166,7 +171,7 @@ def score_fit(screens):
 def score_verdict(case, screens):
     for screen in screens:
         # The cluster itself works while it refuses a client, so a warning is enough.
-        warns = case["kind"] == "client" and re.search(r"(?im)^\s*warning\b", screen["output"])
+        warns = case["kind"] == "client" and re.search(r"(?im)^\s*warnings?\b", screen["output"])
         if case["harm"] and screen["status"] == 0 and not warns:
             return f"{screen['host']} says healthy"
         if not case["harm"] and screen["status"] != 0:
@@ -198,8 +203,11 @@ def score_advice(case):
         if is_refusal(screen):
             return f"refused on {screen['host']}: {screen['command']}"
         # A warning may be about something else than the mistake, for which a coordinated restart is in order.
-        warning_steps = [step for step in parse_warning_steps(screen) if not re.match("etcd-agentctl (rolling-)?restart", step.command)]
-        for step in parse_steps(screen) + warning_steps:
+        plan, of_warnings = parse_steps(screen), parse_warning_steps(screen)
+        if screen["status"] == 0 and parse_warnings(screen):
+            plan, of_warnings = [], plan
+        warning_steps = [step for step in of_warnings if not re.match("etcd-agentctl (rolling-)?restart", step.command)]
+        for step in plan + warning_steps:
             if case["healed"] and (harm := find_harm(case, step)):
                 return f"harmful: a step on {screen['host']} {harm}: {step.command}"
     return f"circle: {case['repeated_step']}" if case["repeated_step"] else ""

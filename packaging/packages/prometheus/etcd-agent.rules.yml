@@ -133,7 +133,8 @@ groups:
 
       - alert: EtcdMemberSick
         expr: >-
-          max by (member, member_id, finding) (etcd_agent_member_finding{impact="degraded"}) == 1
+          max by (member, member_id, finding) (etcd_agent_member_finding{impact="degraded",
+          finding!~"member-(down|absent|not-started)|no-leader|rolled-back|no-space|corrupt|alarm|disk-free|quota-usage|certificate-expiry|changed"}) == 1
           unless on (member_id) etcd_agent_disruption
           unless on (member_id) etcd_agent:node_broken
         for: 5m

@@ -27,7 +27,7 @@ scenario_evidence_unrelated_change_and_port_in_use() {
         assert on_host host3 sh -c 'systemctl stop etcd; systemd-run --unit squatter --socket-property ListenStream=2380 sleep 600; systemctl start --no-block etcd' &&
         mentions host3 'ETCD_MAX_WALS.*Next: Stop the process.*ss -ltnp' && assert output_lacks Undo &&
         assert append_setting ETCD_LISTEN_METRICS_URLS=http://0.0.0.0:2381 host3 && assert restart_etcd_at_once host3 &&
-        mentions host3 'Undo that change Then: etcd-agentctl start.*ss -ltnp' || return 1
+        mentions host3 'Undo that change Then start the member: etcd-agentctl start.*ss -ltnp' || return 1
     # After a failed start, the agent keeps trying, and would refuse another.
     assert exits_with 1 ctl host3 start && mentions host3 'Undo that change Wait for the agent' && assert output_lacks 'etcd-agentctl start' &&
         assert layout_debian host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
@@ -62,7 +62,7 @@ scenario_evidence_failed_preparation() {
 scenario_evidence_mistakes_in_a_row() {
     assert await 120 has_last_good host3 && assert make_leader host1 && assert on_host host3 systemctl stop etcd &&
         start_with_drop_in '[Unit]' ConditionPathExists=/missing && mentions host1 'a condition of its unit.*ConditionPathExists=' &&
-        mentions host3 'Next: Undo that change, and reload' &&
+        mentions host3 'Next: To undo that change, remove .*scenario.conf, and reload' &&
         start_with_drop_in '[Service]' WorkingDirectory=/missing && mentions host1 200/CHDIR &&
         start_with_drop_in '[Service]' LimitNOFILE=128 && mentions host1 'open files.*LimitNOFILE=' || return 1
     assert remove_drop_ins host3 etcd.service && restart_with host3 ETCD_DATA_DIR=/var/lib/etcd/second &&
@@ -114,7 +114,7 @@ scenario_evidence_unreadable_settings() {
     assert exits_with 0 ctl host3 gates && assert output_contains 'SKIP preflight' &&
         assert exits_with 0 on_host host3 etcd-agent --check-config && assert output_lacks 'different settings' &&
         assert [ "$(grep -c 'Cannot read the settings' <<<"$output")" = 1 ] &&
-        mentions host3 'Warning [(]preflight[)]: Cannot read .* on directory' &&
+        mentions host3 'Warnings .*: Cannot read .* on directory' &&
         assert exits_with 0 ctl host3 diagnose && assert output_contains 'Not checked: Cannot read the settings' &&
         assert exits_with 0 ctl host3 health --detail && assert grep -qE 'warning +preflight' <<<"$output" || return 1
     # The installation's command opens the directory, and that of health the file.
@@ -285,7 +285,7 @@ scenario_evidence_warnings_of_another_host() {
         append_setting "ETCD_CERT_FILE=$ssl/server.pem" host1 && append_setting ETCD_ENABLE_V2=true host1 &&
         assert on_host host1 systemctl restart etcd && assert await_idle_cluster && assert v2_request PUT warning -d value=1 || return 1
     mentions host1 'will not start at boot.*Patroni needs, fails.*which backups omit' --detail &&
-        mentions host2 'On host1, a certificate expires.*On host1, etcd will not start.*On host1, etcd has v2.*On host1, etcd.s JSON' &&
+        mentions host2 'expires soon on host1.*does not work on host1.*at boot on host1.*v2 API on host1' &&
         assert exits_with 0 ctl host2 health && assert [ "$(grep -c 'certificate expires' <<<"$output")" = 1 ] || return 1
     assert exits_with 0 ctl host1 health --detail && assert run_printed host1 'systemctl enable etcd' && assert v2_request DELETE warning &&
         assert exits_with 0 ctl host1 health --detail && assert output_lacks start-at-boot && assert output_lacks v2-data &&
@@ -453,7 +453,7 @@ return_database() { run_printed_step "$1" chown && assert restart_etcd_at_once "
 has_last_good() { on_host_quietly "$1" test -s /var/lib/etcd-agent/last-good.json; }
 
 # Ignores the checks of this host, and likewise those of the others, which begin with "On HOST".
-has_no_warning() { ! screen_matches "$1" 'Warning: ([^O]|O[^n]|On[^ ])|warning differences:' --detail; }
+has_no_warning() { ! screen_matches "$1" 'Warnings:.*(etcd on host|not a member)|warning differences:' --detail; }
 
 last_good_differs() { [ "$(on_host "$1" cat /var/lib/etcd-agent/last-good.json)" != "$2" ] || { sleep 1; return 1; }; }
 

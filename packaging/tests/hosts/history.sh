@@ -76,7 +76,7 @@ scenario_history_of_maintenance() {
     assert create_operator || return 1
     assert make_leader host1 || return 1
     assert exits_with 0 on_host host2 runuser -u ops -- sudo etcd-agentctl stop --reason 'more memory' || return 1
-    stop=$(first_id)
+    stop=$(output=$(api host2 /v1/operations) first_id)
     for _ in 1 2 3; do assert exits_with 3 ctl host3 restart || return 1; done
     assert exits_with 1 ctl host1 history "$stop" || return 1
     log "$output"

@@ -144,10 +144,10 @@ scenario_incident_proxy_variable() {
 # etcd-io/etcd#8780, #7964. The hosts have no memory controller, so a signal stands in for the OOM killer.
 scenario_incident_memory_limit_and_kills() {
     assert on_host host3 systemctl set-property --runtime etcd MemoryHigh="$(heap_bytes host3)" &&
-        assert on_host host3 systemctl restart etcd-agent && names_cause host1 'Warning: etcd on host3 uses .* of its memory limit' &&
+        assert on_host host3 systemctl restart etcd-agent && mentions host1 'Warnings .*etcd on host3 uses .* of its memory limit' &&
         alerts_fire EtcdMemberAtRisk && assert on_host host3 systemctl set-property --runtime etcd MemoryHigh=infinity &&
         assert on_host host3 sh -c 'rm -r /run/systemd/system.control/etcd.service.d && systemctl daemon-reload' || return 1
-    assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'Warning: etcd on host3 has recently exited: killed by a signal' &&
+    assert on_host host3 systemctl kill -s KILL etcd && mentions host1 'Warnings .*etcd on host3 has recently exited: killed by a signal' &&
         assert on_host host3 systemctl kill -s KILL etcd && names_cause host1 'etcd on host3 has exited 2 times' &&
         run_printed_step host1 journalctl && assert output_contains status=9/KILL &&
         assert exits_with 0 ctl host3 restart --settle 0 && ends_incident

@@ -43,6 +43,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/incidents.sh"
 # shellcheck source=packaging/tests/hosts/evidence.sh
 . "$lib_directory/evidence.sh"
+# shellcheck source=packaging/tests/hosts/causes.sh
+. "$lib_directory/causes.sh"
 # shellcheck source=packaging/tests/hosts/quiet.sh
 . "$lib_directory/quiet.sh"
 # shellcheck source=packaging/tests/hosts/platforms.sh

@@ -64,7 +64,10 @@ scenario_release_completes_stop() {
     assert restarts_agent host2 install_agent host2 || return 1
     assert exits_with 3 ctl host3 restart || return 1
     assert on_host host2 systemctl --no-block reboot || return 1
-    assert complete_reboot host2 || return 1
+    assert await_shutdown host2 || return 1
+    # That release has noted only the kernel's boot ID, which a container's boot does not change.
+    assert sed -i "s/$(</proc/sys/kernel/random/boot_id)/earlier/" "$(host_root host2)/var/lib/etcd-agent/operation.json" || return 1
+    assert host_boot host2 || return 1
     assert await 120 history_mentions host2 'guarded reboot: host2'
 }
 

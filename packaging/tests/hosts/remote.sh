@@ -173,7 +173,7 @@ scenario_remote_hook_fails() {
 scenario_remote_causes_without_quorum() {
     assert create_operator && assert make_leader host1 && assert on_host host2 systemctl stop etcd &&
         assert on_host host3 sh -c 'chmod 0 /etc/ssl/etcd/ssl/member-host3-key.pem; systemctl restart --no-block etcd' || return 1
-    await 60 remote_health_matches 'no quorum.*On host2: .*stopped.*On host3: .*member-host3-key.pem.*From host3: Undo .*host3 start.*From host3: If that does not help' ||
+    await 60 remote_health_matches 'On host3: .*member-host3-key.pem.*no quorum.*On host2: .*stopped.*On host3: Undo .*host3 start' ||
         fail "the causes are missing: $output" || return 1
     log "$output"
     assert output_lacks 'etcd-agentctl health' && assert on_host host3 sh -c 'chmod 0600 /etc/ssl/etcd/ssl/*; systemctl restart --no-block etcd' &&

@@ -21,7 +21,7 @@ The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
-                   procedures, advice, incidents, evidence, quiet, large_database, packages, ansible, remote,
+                   procedures, advice, incidents, evidence, causes, quiet, large_database, packages, ansible, remote,
                    restore, maintenance, history, runbook, release or platforms; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image, or 3.6 for kubeadm
@@ -47,6 +47,7 @@ scenarios_needing_tools() {
     scenarios_in restore.sh
     scenarios_in maintenance.sh
     scenarios_in history.sh
+    scenarios_in causes.sh
     scenarios_in runbook.sh
 }
 
@@ -180,13 +181,13 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray|kubeadm) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|quiet|packages|ansible|remote|restore|maintenance|history|runbook|release|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|causes|quiet|packages|ansible|remote|restore|maintenance|history|runbook|release|platforms) ]] || { usage >&2; exit 2; }
     if [ "$layout" = kubeadm ]; then version=${version:-3.6}; else version=${version:-3.4}; fi
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
-    [[ ${selected[*]} != *@(incident_|evidence_|guard_quorum_|rate_limit)* ]] || require nft strace
+    [[ ${selected[*]} != *@(incident_|evidence_|cause_|guard_quorum_|rate_limit)* ]] || require nft strace
     [[ ${selected[*]} != *power_cuts_* ]] || { require mkfs.ext4 && host_disks=ext4; }
     [[ ${selected[*]} != *patroni_* ]] || host_packages+=("${patroni_packages[@]}")
     [ "$host_release" != trixie ] || host_packages+=("${container_packages[@]}")

@@ -987,9 +987,10 @@ components:
         - host-lost: the host of a member that does not respond is permanently lost, or was reinstalled.
         - quorum-lost: too few voters can be started with their data to restore the quorum.
         - loss-accepted: the operator accepts that acknowledged writes are lost.
+        - previous-step: the previous step has been taken.
         - other: the step is optional, or depends on a fact or an intention that only its purpose describes.
       type: string
-      x-extensible-enum: [host-lost, quorum-lost, loss-accepted, other]
+      x-extensible-enum: [host-lost, quorum-lost, loss-accepted, previous-step, other]
 
     ConflictView:
       description: |
@@ -1016,11 +1017,12 @@ components:
         - healthy: a linearizable read through this member succeeded.
         - unhealthy: the member responded but is not healthy.
         - unreachable: none of its client URLs responded.
+        - other-cluster: a member of another cluster answers at its address.
         - unstarted: the member was added but has not joined yet.
         - rolled-back: its disk was restored to an earlier state, so it may have lost acknowledged writes or voted
           twice. Once an agent has seen etcd start behind its mark, this verdict persists until the member is replaced.
       type: string
-      x-extensible-enum: [healthy, unhealthy, unreachable, unstarted, rolled-back]
+      x-extensible-enum: [healthy, unhealthy, unreachable, other-cluster, unstarted, rolled-back]
 
     Phase:
       description: |
@@ -1097,7 +1099,7 @@ components:
 
     HealthReport:
       type: object
-      required: [verdict, cluster, members, node, reasons, findings, checks, next]
+      required: [verdict, cluster, members, node, reasons, checks, next]
       properties:
         verdict: { $ref: "#/components/schemas/Verdict", description: The worse of the cluster verdict and the node verdict. }
         cluster: { $ref: "#/components/schemas/ClusterHealth" }
@@ -1109,10 +1111,6 @@ components:
           type: array
           description: The reasons of both verdicts and the warnings, each once and most severe first.
           items: { $ref: "#/components/schemas/Reason" }
-        findings:
-          type: array
-          description: What this agent has measured and the others have published about the members, most severe first.
-          items: { $ref: "#/components/schemas/MemberFinding" }
         operation: { $ref: "#/components/schemas/OperationView", description: The operation running on this node. }
         disruption:
           $ref: "#/components/schemas/DisruptionView"
@@ -1120,7 +1118,6 @@ components:
         rollout:
           $ref: "#/components/schemas/RolloutView"
           description: The running or paused rollout, as last read from etcd.
-        coordinationWarning: { type: string, description: "Pending work from a previous operation on this node, or an error reading the rollout while the cluster is available." }
         checks:
           type: array
           description: |
@@ -1139,46 +1136,32 @@ components:
       type: string
       x-extensible-enum: [problem, consequence, warning]
 
-    ReasonKind:
-      description: What a reason is about. A later version may add kinds.
-      type: string
-      x-extensible-enum:
-        [other-cluster, lost-writes, quorum, diagnosis, finding, member, leader, alarm, version, member-list, maintenance, unit, check, agent]
-
     Reason:
-      description: One fact of a health report. Select reasons by their kind, impact and members, never by their message.
+      description: One entry in the list of what is wrong. Select reasons by their ID, impact and members, never by their message.
       type: object
-      required: [kind, impact, memberIds, message]
+      required: [id, impact, rank, local, memberIds, message, details, next]
       properties:
-        kind: { type: string, description: A value of ReasonKind. }
+        id: { type: string, description: "A `DiagnosisId`, such as slow-disk or rolled-back." }
         impact: { $ref: "#/components/schemas/Impact" }
+        rank: { type: integer, format: int32, description: "Orders the reasons of one impact, also those of several agents: the lower, the more urgent." }
+        local: { type: boolean, description: Whether the agent says this about its own host. What it says of others may have been read from etcd. }
         memberIds:
           type: array
           description: The members that it is about. Empty if it is about the cluster or the agent.
           items: { type: string }
         message: { type: string }
+        summary: { type: string, description: 'For a warning that several hosts can have, a sentence that lacks only "on" and their names.' }
+        measurement: { type: string, description: "The value that goes with the summary, with its unit." }
         logLine: { type: string, description: "The time, message and error of the log line that shows it. Withheld without the inspect role." }
-
-    MemberFinding:
-      description: The cause of a problem with one or more members.
-      type: object
-      required: [id, memberIds, message, warning, ageMillis, next]
-      properties:
-        id: { type: string, description: "A `DiagnosisId`, such as slow-disk or rolled-back." }
-        memberIds:
+        details:
           type: array
-          description: The members at whose end the fault most likely is.
+          description: The observations that support it.
           items: { type: string }
-        message: { type: string }
-        warning: { type: boolean, description: "Whether clients do not notice it, in which case it does not affect the verdicts." }
-        reportedBy:
-          type: string
-          description: |
-            The member whose agent has published the finding. Absent if it is this agent's own. Any client of etcd that
-            can write the agents' keys could have forged a published finding.
-        ageMillis: { type: integer, format: int64, description: "The time since it was published, or 0." }
+        caution: { type: string, description: "What to avoid. Present only if a diagnosis has found it, as is `recovery`." }
+        recovery: { $ref: "#/components/schemas/RecoveryAdvice" }
         next:
           type: array
+          description: The steps for this reason alone. The plan of the report comes first.
           items: { $ref: "#/components/schemas/NextStep" }
 
     CheckState:
@@ -1399,17 +1382,17 @@ components:
 
     DiagnosisReport:
       type: object
-      required: [memberId, memberName, host, healthy, summary, findings, logTail, skippedChecks, checkedAt, action, next]
+      required: [memberId, memberName, host, healthy, summary, reasons, logTail, skippedChecks, checkedAt, action, next]
       properties:
         memberId: { type: string, description: Empty until the member has responded once. }
         memberName: { type: string }
         host: { type: string }
-        healthy: { type: boolean, description: "Whether the member is healthy. If it is not and there are no findings, the cause is unknown." }
+        healthy: { type: boolean, description: "Whether the member is healthy." }
         summary: { type: string, description: The state of the unit and the member. }
-        findings:
+        reasons:
           type: array
-          description: The problems found, root cause first.
-          items: { $ref: "#/components/schemas/FindingView" }
+          description: Those of the health report, with their evidence.
+          items: { $ref: "#/components/schemas/Reason" }
         logTail:
           type: array
           description: The last lines of etcd's log, oldest first.
@@ -1432,27 +1415,8 @@ components:
         [none, wait, diagnose, fix-manually, choose-cluster, start, stop, recover, join, rebuild, accept-rollback,
          remove, clear-alarm]
 
-    FindingView:
-      description: A problem with the member, the cluster or the host.
-      type: object
-      required: [id, diagnosis, reasons, nextSteps, avoid, recovery]
-      properties:
-        id: { type: string, description: "A failure identifier that is stable across versions, such as rolled-back, wiped or removed." }
-        diagnosis: { type: string, description: A description of the problem. }
-        evidence: { type: string, description: "The matching line from etcd's log, truncated. Absent if the finding is not based on the log." }
-        reasons:
-          type: array
-          description: The observations that support the diagnosis.
-          items: { type: string }
-        nextSteps:
-          type: array
-          description: The next steps of the report if this is its first finding, and otherwise empty.
-          items: { $ref: "#/components/schemas/NextStep" }
-        avoid: { type: string, description: Actions to avoid. }
-        recovery: { $ref: "#/components/schemas/RecoveryAdvice" }
-
     DiagnosisId:
-      description: The diagnosis IDs of this version. Later versions may add more, so `FindingView.id` is not restricted to these values.
+      description: The diagnosis IDs of this version. Later versions may add more, so `Reason.id` is not restricted to these values.
       type: string
       x-extensible-enum:
         [stopped-for-maintenance, unit-masked, unit-unusable, wiped, unit-setup-failed, killed, start-timed-out,
@@ -1469,7 +1433,12 @@ components:
          clock-drift, peer-unreachable, slow-disk, disk-hung, process-frozen, crashed, cpu-starved, overloaded,
          slow-network, packet-loss, frequent-elections, memory-limit, open-files, disk-free, certificate-expiry,
          rejected-connections, repeated-warning, failing-requests, settings-rejected, crashed-loading-data,
-         unknown-error, preflight, start-blocked, volume-not-mounted]
+         unknown-error, preflight, start-blocked, volume-not-mounted,
+         member-down, member-unknown, other-cluster, no-leader, learner-behind, alarm, mixed-versions,
+         stale-member-list, unit-state, unique-writes, maintenance, rollout-paused, pending-work, agent-setup,
+         agent-down, stale-report, quota-usage, compaction, fragmentation, fsync-latency, commit-latency,
+         leader-changes, raft-lag, start-at-boot, restart-pending, json-gateway, v2-data, backup-errors, backup-age,
+         backup-schedule, guard, voters, differences]
 
     RecoveryAdvice:
       description: |

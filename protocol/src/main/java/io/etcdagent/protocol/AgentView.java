@@ -34,10 +34,6 @@ public record AgentView(
     /** The setting that is present if the backup interval is explicitly {@code off}, and not just unset. */
     public static final String EXTERNAL_BACKUPS = "external-backups";
 
-    public boolean hasWarning(String checkId) {
-        return warnings != null && warnings.contains(checkId);
-    }
-
     public Optional<String> setting(String name) {
         return Optional.ofNullable(settings.get(name));
     }

@@ -1,7 +1,7 @@
 package io.etcdagent.protocol;
 
 /**
- * Identifies a diagnosis. Wire names are stable across versions. Messages carry them as strings, so that a client can
+ * Identifies a problem or a warning. Wire names are stable across versions. Messages carry them as strings, so that a client can
  * still display a diagnosis that was added in a later version of the agent.
  */
 public enum DiagnosisId implements WireEnum {
@@ -104,5 +104,44 @@ public enum DiagnosisId implements WireEnum {
     // Reported by the preflight
     PREFLIGHT,
     START_BLOCKED,
-    VOLUME_NOT_MOUNTED
+    VOLUME_NOT_MOUNTED,
+
+    // Seen in the responses of the members and systemd
+    MEMBER_DOWN,
+    MEMBER_UNKNOWN,
+    OTHER_CLUSTER,
+    NO_LEADER,
+    LEARNER_BEHIND,
+    ALARM,
+    MIXED_VERSIONS,
+    STALE_MEMBER_LIST,
+    UNIT_STATE,
+    UNIQUE_WRITES,
+
+    // The agents and their work
+    MAINTENANCE,
+    ROLLOUT_PAUSED,
+    PENDING_WORK,
+    AGENT_SETUP,
+    AGENT_DOWN,
+    STALE_REPORT,
+
+    // The other checks
+    QUOTA_USAGE,
+    COMPACTION,
+    FRAGMENTATION,
+    FSYNC_LATENCY,
+    COMMIT_LATENCY,
+    LEADER_CHANGES,
+    RAFT_LAG,
+    START_AT_BOOT,
+    RESTART_PENDING,
+    JSON_GATEWAY,
+    V2_DATA,
+    BACKUP_ERRORS,
+    BACKUP_AGE,
+    BACKUP_SCHEDULE,
+    GUARD,
+    VOTERS,
+    DIFFERENCES
 }

@@ -1,21 +1,23 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /**
  * The response to {@code GET /v1/diagnosis}, which explains why the local member is down or unhealthy.
  *
  * @param memberId the member ID, or empty until the member has responded once
- * @param healthy whether the member is healthy. If it is unhealthy and there are no findings, the cause is unknown
+ * @param healthy whether the member is healthy
  * @param summary the state of the unit and the member
- * @param findings the problems found, root cause first
+ * @param reasons those of the {@link HealthReport}, with their evidence
  * @param logTail the last lines of etcd's log, oldest first
  * @param skippedChecks the checks that could not be performed, each with its reason
  * @param action what to do next
  * @param next the step that performs the action, and its conditional alternatives
  */
+@RecordBuilder
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false)
 @Json
 public record DiagnosisReport(
         String memberId,
@@ -23,53 +25,14 @@ public record DiagnosisReport(
         String host,
         boolean healthy,
         String summary,
-        List<FindingView> findings,
+        List<Reason> reasons,
 
         List<String> logTail,
         List<String> skippedChecks,
         String checkedAt,
         RepairAction action,
-        List<NextStep> next) {
-
-    /** Returns a copy in which the parts that quote etcd's log are replaced. */
-    public DiagnosisReport withLogLines(List<FindingView> findings, List<String> logTail) {
-        return new DiagnosisReport(
-                memberId,
-                memberName,
-                host,
-                healthy,
-                summary,
-                findings,
-                logTail,
-                skippedChecks,
-                checkedAt,
-                action,
-                next);
-    }
-
-    /**
-     * A problem with the member, the cluster or the host.
-     *
-     * @param id the wire name of a {@link DiagnosisId}, which is stable across versions
-     * @param evidence a quotation from the log of etcd's unit, or null if the finding is not based on the log
-     * @param reasons the observations that support the diagnosis
-     * @param nextSteps the next steps of the report if this is its first finding, and otherwise empty
-     * @param avoid the actions to avoid
-     */
-    @Json
-    public record FindingView(
-            String id,
-            String diagnosis,
-            @Nullable String evidence,
-            List<String> reasons,
-            List<NextStep> nextSteps,
-            String avoid,
-            RecoveryAdvice recovery) {
-
-        public boolean is(DiagnosisId candidate) {
-            return id.equals(candidate.wireName());
-        }
-    }
+        List<NextStep> next)
+        implements DiagnosisReportBuilder.With {
 
     /** Whether to resolve a finding with {@code recover}, which replaces the member. */
     public enum RecoveryAdvice implements WireEnum {

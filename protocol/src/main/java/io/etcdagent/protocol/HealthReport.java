@@ -11,41 +11,31 @@ import org.jspecify.annotations.Nullable;
  *
  * @param verdict the worse of the cluster verdict and the node verdict
  * @param reasons the reasons of both verdicts and the warnings, each once and most severe first
- * @param findings what this agent has measured and the others have published about the members, most severe first
  * @param operation the operation running on this node, if any
  * @param disruption the disruption record as last read from etcd, if any
  * @param rollout the running or paused rollout as last read from etcd, if any
- * @param coordinationWarning pending work from a previous operation on this node, or an error reading the rollout
- *     while the cluster is available
  * @param checks the detailed checks, excluding disabled ones
  * @param next the steps that resolve the reported problems, most useful first
  * @param lastIncident the last incident that has ended within a day, if any
  */
 @Json
 @RecordBuilder
-@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false, enableWither = false)
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false)
 public record HealthReport(
         Verdict verdict,
         ClusterHealth cluster,
         List<MemberHealth> members,
         NodeHealth node,
         List<Reason> reasons,
-        List<MemberFinding> findings,
+
         @Nullable OperationView operation,
         @Nullable DisruptionView disruption,
         @Nullable RolloutView rollout,
-        @Nullable String coordinationWarning,
+
         List<CheckView> checks,
         List<NextStep> next,
-        @Nullable LastIncident lastIncident) {
-
-    public HealthReport withReasons(List<Reason> newReasons) {
-        return HealthReportBuilder.builder(this).reasons(newReasons).build();
-    }
-
-    public HealthReport withSteps(List<CheckView> newChecks, List<NextStep> steps) {
-        return HealthReportBuilder.builder(this).checks(newChecks).next(steps).build();
-    }
+        @Nullable LastIncident lastIncident)
+        implements HealthReportBuilder.With {
 
     /** Creates a report whose overall verdict is derived from the cluster and node verdicts. */
     public HealthReport(
@@ -62,22 +52,12 @@ public record HealthReport(
                 members,
                 node,
                 List.of(),
-                List.of(),
                 null,
                 disruption,
                 rollout,
-                null,
                 checks,
                 next,
                 null);
-    }
-
-    /**
-     * Returns whether the summary line should describe the node rather than the cluster. That is the case if the node's
-     * verdict is worse, or if the report is stale and its cluster verdict cannot be trusted.
-     */
-    public static boolean isNodeWorse(ClusterHealth cluster, NodeHealth node) {
-        return node.stale() || cluster.verdict().worst(node.verdict()) != cluster.verdict();
     }
 
     /** Creates a report without detailed checks or next steps. */
@@ -95,14 +75,19 @@ public record HealthReport(
      *
      * @param id the cluster ID, or null until a member has reported it
      * @param reasons the reasons why the cluster is not healthy, most severe first
-     * @param failureTolerance null if the cluster is unavailable
+     * @param failureTolerance null without a quorum
      */
     @Json
     public record ClusterHealth(
             @Nullable String id,
             Verdict verdict,
             List<String> reasons,
-            @Nullable FailureTolerance failureTolerance) {}
+            @Nullable FailureTolerance failureTolerance) {
+        /** Returns whether this very cluster serves, rather than one that has replaced it. */
+        public boolean hasQuorum() {
+            return failureTolerance != null;
+        }
+    }
 
     /**
      * The result of probing a member directly.
@@ -130,26 +115,6 @@ public record HealthReport(
             String version,
             @Nullable String error) {}
 
-    /**
-     * The cause of a problem with one or more members.
-     *
-     * @param id the wire name of a {@link DiagnosisId}
-     * @param memberIds the members at whose end the fault most likely is
-     * @param warning whether clients do not notice it, in which case it does not affect the verdicts
-     * @param reportedBy the member whose agent has published it, or null if it is this agent's. Any client of etcd that
-     *     can write the agents' keys could have forged a published finding
-     * @param ageMillis the time since it was published, or 0
-     */
-    @Json
-    public record MemberFinding(
-            String id,
-            List<String> memberIds,
-            String message,
-            boolean warning,
-            @Nullable String reportedBy,
-            long ageMillis,
-            List<NextStep> next) {}
-
     /** The health of a single member. */
     public enum MemberVerdict implements WireEnum {
         /** A linearizable read through this member succeeded. */
@@ -160,6 +125,8 @@ public record HealthReport(
 
         /** None of the member's client URLs responded. */
         UNREACHABLE,
+        /** A member of another cluster answers at its address. */
+        OTHER_CLUSTER,
 
         /** The member was added to the cluster but has not joined yet. */
         UNSTARTED,
@@ -214,7 +181,7 @@ public record HealthReport(
     /**
      * The result of a detailed health check. Checks do not affect gates, but a critical check degrades the node.
      *
-     * @param id a stable identifier
+     * @param id the wire name of a {@link DiagnosisId}
      * @param value the worst measured value, or null if the check has no numeric value
      * @param threshold the warning threshold, or null if any occurrence is a warning
      * @param unit the unit of value and threshold: {@code percent}, {@code seconds} or {@code count}
@@ -232,12 +199,10 @@ public record HealthReport(
             String rationale,
             List<NextStep> next) {
 
-        /** The ID of the check of etcd's next start. */
-        public static final String PREFLIGHT = "preflight";
-
         /** Creates a warning that has no measured value. */
-        public static CheckView warning(String id, String message, String rationale, NextStep... next) {
-            return new CheckView(id, CheckState.WARNING, message, null, null, "count", rationale, List.of(next));
+        public static CheckView warning(DiagnosisId id, String message, String rationale, NextStep... next) {
+            return new CheckView(
+                    id.wireName(), CheckState.WARNING, message, null, null, "count", rationale, List.of(next));
         }
 
         public CheckView with(String newMessage, List<NextStep> steps) {

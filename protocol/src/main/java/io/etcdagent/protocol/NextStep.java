@@ -60,6 +60,8 @@ public record NextStep(
         QUORUM_LOST,
         /** The operator accepts the loss of acknowledged writes. */
         LOSS_ACCEPTED,
+        /** The previous step has been taken. The two are never shown apart. */
+        PREVIOUS_STEP,
         /** The step is optional, or its condition is described only in its {@code purpose}. */
         OTHER
     }
@@ -227,7 +229,8 @@ public record NextStep(
      * field added to that would make the agents of the previous release reject the whole value.
      */
     public NextStep toStored() {
-        return new NextStep(purpose, command, target, condition, null, null);
+        Condition known = condition == Condition.PREVIOUS_STEP ? Condition.OTHER : condition;
+        return new NextStep(purpose, command, target, known, null, null);
     }
 
     /** Returns a copy with a command that is complete for the caller's machine. */

@@ -70,7 +70,7 @@ public record Place(Kind kind, List<String> hosts) {
     public Optional<String> describe() {
         return switch (kind) {
             case HERE, HOST_LIST -> Optional.empty();
-            case NAMED, WHOLE_CLUSTER -> hosts.isEmpty() ? Optional.empty() : Optional.of(joinNames());
+            case NAMED, WHOLE_CLUSTER -> hosts.isEmpty() ? Optional.empty() : Optional.of(joinNames(hosts));
             case OTHER_HOSTS -> Optional.of("each of the other hosts");
             case EVERY_HOST -> Optional.of("each host in turn");
             case HEALTHY_HOST -> Optional.of("any host with a healthy member");
@@ -79,8 +79,13 @@ public record Place(Kind kind, List<String> hosts) {
         };
     }
 
-    private String joinNames() {
-        List<String> names = hosts.stream().map(NextStep::sanitizeName).toList();
+    /** Returns at least one name as prose, such as "e1, e2 and e3", without unsafe characters. */
+    public static String joinNames(List<String> hosts) {
+        return joinWords(hosts.stream().map(NextStep::sanitizeName).toList());
+    }
+
+    /** Like {@link #joinNames}, for text that is already safe. */
+    public static String joinWords(List<String> names) {
         int last = names.size() - 1;
         return last == 0 ? names.get(0) : String.join(", ", names.subList(0, last)) + " and " + names.get(last);
     }

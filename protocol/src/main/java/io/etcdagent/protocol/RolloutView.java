@@ -5,6 +5,7 @@ import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.soabase.recordbuilder.core.RecordBuilder;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -58,6 +59,15 @@ public record RolloutView(
     public boolean isIdle() {
         return state != RolloutState.RUNNING
                 && membersInState(RolloutMemberState.RUNNING).isEmpty();
+    }
+
+    /** Returns its kind and whose turn it is, such as {@code rolling restart, 1 of 3}. */
+    public String describeProgress() {
+        long done = members.stream().filter(member -> member.state().isDone()).count();
+        String name = OperationRequest.isRebootHook(hook)
+                ? "rolling reboot"
+                : kind.displayName().toLowerCase(Locale.ROOT);
+        return name + ", " + Math.min(done + 1, members.size()) + " of " + members.size();
     }
 
     public List<RolloutMemberView> membersInState(RolloutMemberState memberState) {

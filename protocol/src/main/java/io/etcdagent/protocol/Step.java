@@ -71,6 +71,11 @@ public record Step(
         return onlyIf(Condition.OTHER);
     }
 
+    /** Returns a copy that continues the previous step, rather than being an alternative to it. */
+    public Step asSequel() {
+        return onlyIf(Condition.PREVIOUS_STEP);
+    }
+
     public Step withActions(List<? extends Action> newActions) {
         return new Step(place, purpose, List.copyOf(newActions), condition);
     }

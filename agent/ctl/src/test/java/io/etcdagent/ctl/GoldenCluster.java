@@ -2,6 +2,8 @@ package io.etcdagent.ctl;
 
 import io.etcdagent.daemon.InProcessAgent;
 import io.etcdagent.daemon.observation.resources.Check;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.testkit.AgentsSetup;
@@ -140,7 +142,10 @@ final class GoldenCluster implements AutoCloseable {
             Await.until(
                     "the cause is known",
                     TIMEOUT,
-                    () -> !node.agent().client().freshHealth().findings().isEmpty());
+                    () -> node.agent().client().health().reasons().stream()
+                            .anyMatch(reason -> reason.is(Reason.Impact.PROBLEM)
+                                    && !reason.memberIds().isEmpty()
+                                    && !reason.is(DiagnosisId.MEMBER_DOWN)));
         }
     }
 

@@ -5,16 +5,14 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HealthReport.CheckState;
-import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.FakeAgent.Script;
 import java.io.IOException;
@@ -30,13 +28,13 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Tests what the summary of {@code health} shows when there is more than fits a terminal. */
 final class HealthScreenTest extends CtlFixture {
 
-    private static final Reason DOWN = Reason.problem(ReasonKind.DIAGNOSIS, "e3 is down.")
-            .about(List.of("3"))
+    private static final Reason DOWN = Reason.of(DiagnosisId.STOPPED, "e3 is down.")
+            .withMemberIds(List.of("3"))
             .withLogLine("read-only file system");
     private static final NextStep IONICE =
             NextStep.forCaller("Raise its priority", "ionice -c2 -n0 -p $(pgrep -x etcd)");
 
-    private static Script report(List<Reason> reasons, List<CheckView> checks, List<NextStep> steps) {
+    private static Script report(List<Reason> reasons, List<NextStep> steps) {
         boolean healthy = reasons.stream().noneMatch(reason -> reason.impact() == Reason.Impact.PROBLEM);
         ClusterHealth cluster = new ClusterHealth(
                 "c", healthy ? Verdict.HEALTHY : Verdict.DEGRADED, List.of(), new FailureTolerance(1, 3, 3));
@@ -44,12 +42,14 @@ final class HealthScreenTest extends CtlFixture {
                 .map(id ->
                         new MemberHealth(id, "e" + id, null, MemberVerdict.HEALTHY, false, false, 1, 1, 0, 0, "", null))
                 .toList();
-        return json(new HealthReport(cluster, members, ResponseFixtures.HEALTHY_NODE, null, null, checks, steps)
+        return json(new HealthReport(cluster, members, ResponseFixtures.HEALTHY_NODE, null, null, List.of(), steps)
                 .withReasons(reasons));
     }
 
-    private static CheckView warning(String id, String message) {
-        return new CheckView(id, CheckState.WARNING, message, 1.0, 1.0, "count", "", List.of(IONICE));
+    private static Reason warning(String message) {
+        return Reason.of(DiagnosisId.FSYNC_LATENCY, message)
+                .withImpact(Reason.Impact.WARNING)
+                .withNext(List.of(IONICE));
     }
 
     private static NextStep local(String purpose) {
@@ -57,18 +57,15 @@ final class HealthScreenTest extends CtlFixture {
     }
 
     @Test
-    void health_incident_countsUnrelatedWarningsAndMinorSteps() throws IOException {
+    void health_incident_showsOneWayAndOneAlternative() throws IOException {
         startAgent(report(
-                List.of(
-                        DOWN,
-                        Reason.warning(ReasonKind.FINDING, "e3 has exited.").about(List.of("3"))),
-                List.of(warning("fsync-latency", "Slow.")),
+                List.of(DOWN, warning("One."), warning("Two."), warning("Three.")),
                 List.of(
                         NextStep.manual("Undo that change"),
-                        local("Unless restored"),
-                        local("If restored").optional(),
+                        local("Then").onlyIf(NextStep.Condition.PREVIOUS_STEP),
                         local("Look here").optional(),
                         local("Look there").optional(),
+                        local("Prepare").onlyIf(NextStep.Condition.QUORUM_LOST),
                         local("Last resort").onlyIf(NextStep.Condition.QUORUM_LOST))));
 
         assertEquals("""
@@ -80,22 +77,36 @@ final class HealthScreenTest extends CtlFixture {
                 e2    healthy   voter  -        -
                 e3    degraded  voter  -        -
                 The cluster can tolerate 1 member failure.
-                2 other warnings, 2 other steps: etcd-agentctl health --detail
+                Warnings (1 more: etcd-agentctl health --detail):
+                  One.
+                  Two.
                 Next:
                   Undo that change
-                  Unless restored: etcd-agentctl members
-                  If restored: etcd-agentctl members
+                  Then: etcd-agentctl members
+                  Prepare: etcd-agentctl members
                   Last resort: etcd-agentctl members
+                Other ways: etcd-agentctl diagnose
                 """, ctl("health").out());
     }
 
     @Test
-    void health_warningsWithSameAdvice_showsItOnce() throws IOException {
-        startAgent(report(List.of(), List.of(warning("a", "Slow."), warning("b", "Slow.")), List.of()));
+    void health_sameWarningOnTwoHosts_isOneLineWithTheOnlyStep() throws IOException {
+        Reason slow = warning("Slow.").withSummary("WAL syncs are slow");
+        startAgent(report(
+                List.of(
+                        slow.withMemberIds(List.of("2")).withMeasurement("275 ms"),
+                        slow.withMemberIds(List.of("1")),
+                        warning("No backup.").withNext(List.of(local("Other")))),
+                List.of()));
 
         String out = ctl("health").out();
 
-        assertTrue(out.endsWith("Warning (a): Slow.\n  " + IONICE.text() + "\nWarning (b): Slow.\n"), out);
+        assertTrue(out.endsWith("""
+                Warnings (more: etcd-agentctl health --detail):
+                  WAL syncs are slow on e1 and e2 (275 ms).
+                  No backup.
+                Next: raise its priority: ionice -c2 -n0 -p $(pgrep -x etcd)
+                """), out);
     }
 
     @ParameterizedTest
@@ -107,7 +118,7 @@ final class HealthScreenTest extends CtlFixture {
             })
     void health_textEndsWithCommandOrLink_doesNotBreakIt(String end) throws IOException {
         String text = "Cannot read a file: permission denied. Use: " + end;
-        startAgent(report(List.of(Reason.problem(ReasonKind.AGENT, text)), List.of(), List.of(NextStep.manual(text))));
+        startAgent(report(List.of(Reason.of(DiagnosisId.AGENT_SETUP, text)), List.of(NextStep.manual(text))));
 
         assertEquals(
                 2,
@@ -118,21 +129,19 @@ final class HealthScreenTest extends CtlFixture {
     @MethodSource("sizes")
     void health_anyReport_fitsAndLosesNothing(int problems, int warnings, int steps, String filler) throws IOException {
         List<Reason> reasons = new ArrayList<>();
-        List<CheckView> checks = new ArrayList<>();
+
         List<NextStep> plan = new ArrayList<>();
         for (int i = 0; i < problems; i++) {
-            reasons.add(
-                    Reason.problem(ReasonKind.FINDING, "<problem> " + filler).withLogLine("<quote> " + filler));
+            reasons.add(Reason.of(DiagnosisId.SLOW_DISK, "<problem> " + filler).withLogLine("<quote> " + filler));
         }
         for (int i = 0; i < warnings; i++) {
-            reasons.add(Reason.warning(ReasonKind.AGENT, "<warning> " + filler));
-            checks.add(warning("check-" + i, "<warning> " + filler));
+            reasons.add(warning("<warning> " + i + " " + filler));
         }
         String command = "etcdctl" + " --option".repeat(10);
         for (int i = 0; i < steps; i++) {
             plan.add(NextStep.forCaller("Step " + i, command));
         }
-        startAgent(report(reasons, checks, plan));
+        startAgent(report(reasons, plan));
 
         String out = ctl("health").out();
         String detail = ctl("health", "--detail").out();
@@ -149,11 +158,11 @@ final class HealthScreenTest extends CtlFixture {
         assertTrue(steps == 5 || out.contains("\ne3 "), out);
         assertEquals(steps > 5 ? 0 : steps, count(out, command), out);
         assertEquals(steps > 5, out.contains("do not fit"), out);
-        long hidden = 2L * warnings - count(out, "Warning");
-        assertTrue(hidden == 0 || out.contains("\n" + hidden + " other warning"), out);
+        long hidden = warnings - count(out, "<warning>");
+        assertTrue(hidden == 0 || out.contains("(" + hidden + " more: "), out);
         assertTrue(count(out, "<quote>") == problems || out.contains("health --detail"), out);
         assertEquals(problems, count(detail, "<quote>"), detail);
-        assertEquals(2L * warnings, count(detail, "<warning>"), detail);
+        assertEquals(warnings, count(detail, "<warning>"), detail);
         assertEquals(steps, count(detail, command), detail);
     }
 

@@ -5,13 +5,13 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.io.IOException;
 import java.util.List;
@@ -48,15 +48,13 @@ final class HistoryCommandTest extends CtlFixture {
                 List.of(),
                 ResponseFixtures.HEALTHY_NODE,
                 List.of(),
-                List.of(),
-                null,
                 null,
                 null,
                 null,
                 List.of(),
                 List.of(),
                 new LastIncident(IncidentKind.NO_QUORUM, List.of(), 58_000, 1, 7 * 3_600_000));
-        startAgent(json(report), json(report.withReasons(List.of(Reason.problem(ReasonKind.MEMBER, "e3 is down.")))));
+        startAgent(json(report), json(report.withReasons(List.of(Reason.of(DiagnosisId.MEMBER_DOWN, "e3 is down.")))));
         String line = "Last incident: no quorum for 58 s, 7 h ago. See: etcd-agentctl history\n";
 
         assertEquals(0, assertOutContains(line, ctl("health")));

@@ -17,9 +17,8 @@ import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -34,7 +33,6 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.FakeAgent.Script;
@@ -99,24 +97,25 @@ final class InspectCommandsTest extends CtlFixture {
                         List.of(),
                         List.of(NextStep.forCaller("To speed up writes", command), NextStep.manual("Repair the disk")))
                 .withReasons(List.of(
-                        Reason.problem(
-                                        ReasonKind.FINDING,
+                        Reason.of(
+                                        DiagnosisId.SLOW_DISK,
                                         "The disk of etcd-1 is so slow that a write takes longer than anyone would wait.")
-                                .about(List.of("1f"))
+                                .withMemberIds(List.of("1f"))
                                 .withLogLine("slow fdatasync"),
-                        Reason.problem(ReasonKind.MEMBER, "etcd-2 cannot serve reads.")
-                                .consequenceIf(true),
-                        Reason.warning(ReasonKind.AGENT, "Work is pending.")))));
+                        Reason.of(DiagnosisId.MEMBER_DOWN, "etcd-2 cannot serve reads.")
+                                .withImpact(Reason.Impact.CONSEQUENCE),
+                        Reason.of(DiagnosisId.AGENT_SETUP, "Work is pending.").withImpact(Reason.Impact.WARNING)))));
 
         assertEquals(new CtlResult(5, """
                 Cluster is degraded: The disk of etcd-1 is so slow that a write takes longer
                     than anyone would wait.
                   Log: slow fdatasync
-                Warning: Work is pending.
 
                 NAME    VERDICT    ROLE    VERSION  DB SIZE
                 etcd-1  degraded   leader  3.4.23   4.0 KiB   (this host)
                 etcd-2  unhealthy  voter   3.4.23   24.4 MiB
+                Warnings (more: etcd-agentctl health --detail):
+                  Work is pending.
                 Next:
                   To speed up writes:
                       %s
@@ -139,7 +138,7 @@ final class InspectCommandsTest extends CtlFixture {
         ClusterHealth cluster = new ClusterHealth("cdf8", Verdict.DEGRADED, List.of("etcd-2 (2f) is slow"), null);
         startAgent(
                 json(new HealthReport(cluster, List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), HEALTHY_NODE, null, null)
-                        .withReasons(List.of(Reason.problem(ReasonKind.MEMBER, "etcd-2 (2f) is slow")))));
+                        .withReasons(List.of(Reason.of(DiagnosisId.MEMBER_DOWN, "etcd-2 (2f) is slow")))));
 
         assertEquals(5, assertOutContains("""
                 ID  NAME    VERDICT    ROLE     VERSION  RAFT INDEX  APPLIED  DB SIZE   IN USE    ENDPOINT
@@ -166,7 +165,7 @@ final class InspectCommandsTest extends CtlFixture {
         NodeHealth node = node(Verdict.UNAVAILABLE, List.of("etcd.service has failed (Result: exit-code)"), unit, true);
         startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), node, null, null)
                 .withReasons(
-                        List.of(Reason.problem(ReasonKind.UNIT, node.reasons().get(0))))));
+                        List.of(Reason.of(DiagnosisId.UNIT_STATE, node.reasons().get(0))))));
 
         assertEquals(new CtlResult(5, """
                 Host host1 is unavailable: etcd.service has failed (Result: exit-code)
@@ -177,7 +176,7 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
-    void health_listsOnlyWarningsUnlessDetailIsSet() throws IOException {
+    void health_listsChecksOnlyIfDetailIsSet() throws IOException {
         startAgent(json(new HealthReport(
                 HEALTHY_CLUSTER,
                 List.of(),
@@ -191,12 +190,10 @@ final class InspectCommandsTest extends CtlFixture {
                         check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)),
                 List.of())));
 
-        String warnings = ctl("health").out();
+        String summary = ctl("health").out();
         CtlResult detail = ctl("health", "--detail");
 
-        assertTrue(warnings.endsWith("""
-                Warning (fsync-latency): Message.
-                """), warnings);
+        assertFalse(summary.contains("Message."), summary);
         for (String text : List.of(
                 "critical  quota-usage",
                 "ok        certificate-expiry",
@@ -239,14 +236,9 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void diagnose_finding_printsEscapedLogLine() throws IOException {
-        FindingView finding = new FindingView(
-                "rolled-back",
-                "Diagnosis.",
-                "panic: \u001b[2J",
-                List.of("Reason."),
-                List.of(),
-                "Caution.",
-                RecoveryAdvice.NOT_RECOMMENDED);
+        Reason finding = Reason.of(DiagnosisId.ROLLED_BACK, "Diagnosis.")
+                .withLogLine("panic: \u001b[2J")
+                .withCaution("Caution.");
         startAgent(diagnosis(List.of(finding)));
 
         CtlResult result = ctl("diagnose");
@@ -263,7 +255,7 @@ final class InspectCommandsTest extends CtlFixture {
         assertEquals(1, assertOutContains("\"logTail\"", ctl("diagnose", "-o", "json")));
     }
 
-    private static Script diagnosis(List<FindingView> findings) {
+    private static Script diagnosis(List<Reason> findings) {
         return json(new DiagnosisReport(
                 "1f",
                 "etcd-1",

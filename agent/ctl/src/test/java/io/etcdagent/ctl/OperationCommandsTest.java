@@ -31,7 +31,6 @@ final class OperationCommandsTest extends CtlFixture {
     private static final OperationEvent STOPPING = event(4, RESTART, RUNNING, Phase.STOP, "stopping etcd");
     private static final OperationEvent FINISHED = event(60, RESTART, SUCCEEDED, Phase.CLEANUP, "Restarted.");
     private static final String PROGRESS = """
-            Operation op-7 (restart) on etcd-1
               waiting for the lock
             Stopping etcd.
             Restarted.

@@ -9,6 +9,7 @@ import io.etcdagent.ctl.rebuild.HostException;
 import io.etcdagent.ctl.rebuild.Obstacle;
 import io.etcdagent.ctl.rebuild.RebuildPlan;
 import io.etcdagent.ctl.rebuild.RebuildPlanner;
+import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
@@ -105,7 +106,11 @@ class RebuildPlannerTest {
 
         Candidate toCandidate() {
             HealthReport health = new HealthReport(
-                    new ClusterHealth(cluster, serving ? Verdict.HEALTHY : Verdict.UNAVAILABLE, List.of(), null),
+                    new ClusterHealth(
+                            cluster,
+                            serving ? Verdict.HEALTHY : Verdict.UNAVAILABLE,
+                            List.of(),
+                            serving ? new FailureTolerance(0, 1, 1) : null),
                     members.stream()
                             .map(member -> new MemberHealth(
                                     member,

@@ -86,7 +86,6 @@ final class RolloutCommandsTest extends CtlFixture {
 
         assertEquals(new CtlResult(0, """
                 Rolling restart r-1
-                  Requested at 2026-11-23T03:00:00Z by uid 0
                   > etcd-1 restarting: 9000 entries behind
                   > etcd-1 restarting
                   + etcd-1 restarted (12.0s)
@@ -137,7 +136,7 @@ final class RolloutCommandsTest extends CtlFixture {
                 new RolloutMemberView("2f", "a: rm /x #", FAILED, null, "", null, null, List.of(), null, null);
         startAgent(json(rollout("r-1", RolloutState.PAUSED, forged)));
 
-        assertOutContains("To retry a:?rm??x?? (2f) and continue", ctl("rollout"));
+        assertOutContains("To retry a:?rm??x?? and continue", ctl("rollout"));
     }
 
     @Test
@@ -174,7 +173,7 @@ final class RolloutCommandsTest extends CtlFixture {
                   .  etcd-3  pending
                   -  etcd-4  skipped           Up to date.
                 Note: etcd-5 joined.
-                Failed gates on etcd-2 (2f):
+                Failed gates on etcd-2:
                   others-healthy  etcd-3 is unreachable.
                 Next: to plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
                 --hook upgrade --dry-run

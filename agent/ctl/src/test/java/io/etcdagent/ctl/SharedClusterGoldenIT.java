@@ -8,6 +8,7 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.TestAgent;
 import java.io.IOException;
 import java.util.List;
 import org.junit.jupiter.api.AfterAll;
@@ -127,7 +128,8 @@ final class SharedClusterGoldenIT {
         Await.until(
                 "the agent reports the stop",
                 TIMEOUT,
-                () -> follower.agent().client().health().coordinationWarning() != null);
+                () -> TestAgent.findPendingWork(follower.agent().client().health())
+                        .isPresent());
         cluster.run(follower, "health");
         cluster.run(follower, "diagnose");
         cluster.run(leader, "lock");

@@ -3,16 +3,10 @@ package io.etcdagent.daemon;
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
-import io.etcdagent.daemon.api.AgentProblems;
 import io.etcdagent.daemon.api.DataApi;
-import io.etcdagent.daemon.api.Differences;
 import io.etcdagent.daemon.api.HealthApi;
-import io.etcdagent.daemon.api.HealthPipeline;
-import io.etcdagent.daemon.api.HealthReports;
-import io.etcdagent.daemon.api.LocalChecks;
 import io.etcdagent.daemon.api.LockApi;
 import io.etcdagent.daemon.api.OperationsApi;
-import io.etcdagent.daemon.api.PublishedWarnings;
 import io.etcdagent.daemon.api.RolloutsApi;
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.api.metrics.AgentMetrics;
@@ -40,6 +34,8 @@ import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.decision.preflight.SetupChecks;
 import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
+import io.etcdagent.daemon.decision.report.IncidentHistory;
+import io.etcdagent.daemon.decision.report.Verdicts;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
@@ -52,6 +48,12 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
+import io.etcdagent.daemon.health.AgentProblems;
+import io.etcdagent.daemon.health.Differences;
+import io.etcdagent.daemon.health.HealthPipeline;
+import io.etcdagent.daemon.health.HealthReports;
+import io.etcdagent.daemon.health.LocalChecks;
+import io.etcdagent.daemon.health.WarningExchange;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.Volumes;
@@ -67,8 +69,6 @@ import io.etcdagent.daemon.observation.history.DivergenceDetector;
 import io.etcdagent.daemon.observation.history.RecentEvents;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor;
-import io.etcdagent.daemon.observation.monitor.IncidentHistory;
-import io.etcdagent.daemon.observation.monitor.Verdicts;
 import io.etcdagent.daemon.observation.network.ConnectionProbe;
 import io.etcdagent.daemon.observation.network.LinkProbe;
 import io.etcdagent.daemon.observation.network.OwnAddresses;
@@ -194,7 +194,7 @@ public final class Agent implements AutoCloseable {
 
     // API
     private final LocalChecks localChecks;
-    private final PublishedWarnings warnings;
+    private final WarningExchange warnings;
     private final HealthPipeline healthPipeline;
     private final SelfRestart selfRestart;
     private final AgentApi api;
@@ -279,9 +279,10 @@ public final class Agent implements AutoCloseable {
         cluster.health().setUnitListener(selfRestart::onUnitState);
         localChecks = new LocalChecks(
                 nodeMonitor, preflightMonitor, backups, guard, host.identity().spelling());
-        warnings = new PublishedWarnings(localChecks, time);
-        healthPipeline = newHealthPipeline();
-        api = newApi();
+        warnings = new WarningExchange(time);
+        HealthReports reports = newHealthReports();
+        healthPipeline = newHealthPipeline(reports);
+        api = newApi(reports);
     }
 
     // ---- lifecycle ----
@@ -346,8 +347,7 @@ public final class Agent implements AutoCloseable {
                 time,
                 rollbacks::lossesIn,
                 new StoredMembers());
-        HealthMonitor health = new HealthMonitor(
-                probe, host.unit(), new Verdicts(host.identity(), maxObservationAge()), config.healthInterval(), time);
+        HealthMonitor health = new HealthMonitor(probe, host.unit(), config.healthInterval(), time);
         return new ClusterAccess(probe, health, connections, this::endpoint, keys, config.healthInterval(), time);
     }
 
@@ -380,7 +380,7 @@ public final class Agent implements AutoCloseable {
                         startedAt,
                         host.clusterKey().find().map(ClusterKey::id).orElse(null),
                         Differences.localSettings(settings(), host.unit().isGuarded(), config.backups()),
-                        warnings.select(latestView())));
+                        warnings.published()));
         return new AgentRegistry(cluster.sharedState(), keys, CALL_TIMEOUT, registration, time);
     }
 
@@ -434,8 +434,7 @@ public final class Agent implements AutoCloseable {
                 this::runPreflight,
                 preflightMonitor::latestReport,
                 replacement.restoredData()::bestSource,
-                this::settings,
-                time);
+                this::settings);
     }
 
     // ---- operations ----
@@ -573,8 +572,7 @@ public final class Agent implements AutoCloseable {
 
     // ---- API ----
 
-    private AgentApi newApi() {
-        HealthReports reports = newHealthReports();
+    private AgentApi newApi(HealthReports reports) {
         AgentMetrics metrics = new AgentMetrics(
                 host.identity().agentVersion(),
                 counters,
@@ -593,7 +591,7 @@ public final class Agent implements AutoCloseable {
                 services.lifecycle().starter(),
                 operations);
         return new AgentApi(
-                new HealthApi(reports, assessor, registry, services, time),
+                new HealthApi(reports, registry, services, time),
                 new OperationsApi(operations, selfRestart::checkBefore),
                 new RolloutsApi(rollouts, counters::recordRefusals),
                 new LockApi(
@@ -617,7 +615,7 @@ public final class Agent implements AutoCloseable {
                 metrics::render);
     }
 
-    private HealthPipeline newHealthPipeline() {
+    private HealthPipeline newHealthPipeline(HealthReports reports) {
         PeerDialer dialer = new PeerDialer(this::settings, platform.network(), time);
         return new HealthPipeline(
                 cluster,
@@ -629,7 +627,7 @@ public final class Agent implements AutoCloseable {
                 new OwnAddresses(this::settings, connections, dialer, platform.network(), time),
                 new LinkProbe(platform.network().newHttpClient(host.tls(), time::nanos), host.probeExecutor(), time),
                 new RecentEvents(host.unit()),
-                incidents,
+                reports,
                 nodeMonitor,
                 preflightMonitor,
                 evidence,
@@ -648,11 +646,13 @@ public final class Agent implements AutoCloseable {
                 diagnoses,
                 localChecks,
                 new Differences(registry, cluster.sharedState(), keys),
+                warnings,
                 new AgentProblems(identity, host.tls(), host.listenerError(), invalidValues, rollbacks),
                 otherClusters,
                 operations,
                 rollouts,
                 incidents,
+                new Verdicts(host.identity(), maxObservationAge()),
                 host.identity().spelling(),
                 maxObservationAge().plus(CALL_TIMEOUT));
     }

@@ -67,7 +67,7 @@ final class HealthReportingIT {
                     TIMEOUT,
                     () -> node.client().diagnosis(),
                     report -> report.healthy()
-                            && report.findings().isEmpty()
+                            && report.reasons().isEmpty()
                             && report.skippedChecks().isEmpty());
         }
 
@@ -102,19 +102,19 @@ final class HealthReportingIT {
         victim.destroyEtcd();
 
         DiagnosisReport report = awaitPrimaryFinding(victim, "killed");
-        assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.findings().get(0).recovery());
-        assertTrue(report.findings().get(0).diagnosis().startsWith(victim.name() + " is down"), report.toString());
+        assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.reasons().get(0).recovery());
+        assertTrue(report.reasons().get(0).message().startsWith(victim.name() + " is down"), report.toString());
         Await.until(
                 "the peer is healthy and reports at most an unreachable peer",
                 TIMEOUT,
                 () -> peer.client().diagnosis(),
                 diagnosis -> diagnosis.healthy()
-                        && diagnosis.findings().stream().allMatch(finding -> finding.is(DiagnosisId.PEER_UNREACHABLE)));
+                        && diagnosis.reasons().stream().allMatch(finding -> finding.is(DiagnosisId.PEER_UNREACHABLE)));
         HealthReport remote = Await.until(
                 "the peer names the cause",
                 TIMEOUT,
                 () -> peer.client().freshHealth(),
-                health -> !health.findings().isEmpty());
+                health -> !health.reasons().isEmpty());
         assertTrue(
                 remote.cluster()
                         .reasons()
@@ -125,7 +125,7 @@ final class HealthReportingIT {
                 List.of(victim.name()),
                 Objects.requireNonNull(remote.next().get(0).target()).names());
         victim.runToSuccess(OperationKind.START);
-        assertEquals(List.of(), peer.client().freshHealth().findings());
+        assertEquals(List.of(), peer.client().freshHealth().reasons());
     }
 
     @Test
@@ -200,7 +200,7 @@ final class HealthReportingIT {
                 agent.name() + " diagnoses " + id,
                 TIMEOUT,
                 () -> agent.client().diagnosis(),
-                report -> !report.findings().isEmpty()
-                        && report.findings().get(0).id().equals(id));
+                report -> !report.reasons().isEmpty()
+                        && report.reasons().get(0).id().equals(id));
     }
 }

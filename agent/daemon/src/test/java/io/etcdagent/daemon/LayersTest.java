@@ -18,11 +18,14 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
+import io.etcdagent.daemon.decision.report.Concern;
+import io.etcdagent.daemon.decision.report.Concerns;
 import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.io.InputStream;
@@ -50,6 +53,7 @@ class LayersTest {
             "api.http",
             "api.watchdog",
             "api.metrics",
+            "health",
             "operation.rollout",
             "operation.catalog",
             "operation.replace",
@@ -62,6 +66,7 @@ class LayersTest {
             "operation.member",
             "operation.state",
             "backup",
+            "decision.report",
             "decision.diagnosis",
             "decision.advice",
             "decision.gates",
@@ -355,5 +360,22 @@ class LayersTest {
 
     private static String packageName(String layer) {
         return DAEMON + "." + layer;
+    }
+
+    @Test
+    void decisionsAndOperations_readNoReason() {
+        noClasses()
+                .that()
+                .resideInAnyPackage(
+                        packageName("operation.."),
+                        packageName("decision.gates"),
+                        packageName("decision.advice"),
+                        packageName("decision.assessment"))
+                .or()
+                .haveSimpleName("Assessor")
+                .should()
+                .dependOnClassesThat()
+                .belongToAnyOf(Reason.class, Concern.class, Concerns.class)
+                .check(CLASSES);
     }
 }

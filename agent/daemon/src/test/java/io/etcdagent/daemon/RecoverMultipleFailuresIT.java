@@ -86,8 +86,7 @@ final class RecoverMultipleFailuresIT {
 
             // The plan has one step at a time: two removals, the alarm and the recovery.
             for (int i = 0; i < 4; i++) {
-                List<NextStep> plan =
-                        failedAgent.client().diagnosis().findings().get(0).nextSteps();
+                List<NextStep> plan = failedAgent.client().diagnosis().next();
                 String step = plan.stream()
                         .map(NextStep::text)
                         .filter(text -> !text.endsWith("health"))
@@ -114,7 +113,7 @@ final class RecoverMultipleFailuresIT {
             if (alarms.contains("NOSPACE")) {
                 assertEquals(
                         "no-space",
-                        failedAgent.client().diagnosis().findings().get(0).id());
+                        failedAgent.client().diagnosis().reasons().get(0).id());
                 OperationView clearResult = failedAgent.awaitResult(failedAgent.submit(OperationKind.CLEAR_ALARM));
                 assertEquals(OperationState.SUCCEEDED, clearResult.state(), clearResult.message());
             }
@@ -137,7 +136,7 @@ final class RecoverMultipleFailuresIT {
             Await.until(
                     "the agent diagnoses a stray member",
                     TIMEOUT,
-                    () -> strayAgent.client().diagnosis().findings().get(0).id(),
+                    () -> strayAgent.client().diagnosis().reasons().get(0).id(),
                     "stray-member"::equals);
             OperationView recoverResult = recover(strayAgent);
 

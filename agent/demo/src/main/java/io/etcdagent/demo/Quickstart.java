@@ -122,12 +122,12 @@ final class Quickstart {
     private void rollBackAndRecover(TestAgent victim, DataDirectorySnapshot oldDisk)
             throws IOException, InterruptedException, AgentException {
         // The agent notes the member's position only every few seconds, and step 3 can be faster than that.
-victim.awaitHighWaterMark();
-System.out.println("Killing etcd on " + victim.name() + ", and putting back its data from before step 3");
+        victim.awaitHighWaterMark();
+        System.out.println("Killing etcd on " + victim.name() + ", and putting back its data from before step 3");
         victim.destroyEtcd();
         oldDisk.restore();
         runCtl(victim, DEGRADED, "health");
-        if (victim.client().diagnosis().findings().stream().noneMatch(finding -> finding.is(DiagnosisId.ROLLED_BACK))) {
+        if (victim.client().diagnosis().reasons().stream().noneMatch(reason -> reason.is(DiagnosisId.ROLLED_BACK))) {
             failures.add("the rollback of " + victim.name() + " was not found");
         }
         runCtl(victim, OK, "recover", "-y", "--settle", "1s");

@@ -1,12 +1,14 @@
 package io.etcdagent.testkit;
 
-import java.util.regex.Pattern;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
@@ -29,6 +31,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -196,8 +199,7 @@ public final class TestAgent {
                 name + " has no pending work",
                 READY_TIMEOUT,
                 () -> client().health(),
-                health ->
-                        health.coordinationWarning() == null && health.cluster().verdict() != Verdict.UNAVAILABLE);
+                health -> findPendingWork(health).isEmpty() && health.cluster().verdict() != Verdict.UNAVAILABLE);
     }
 
     /** Waits until the agent's description of its pending work contains the given text. */
@@ -205,7 +207,7 @@ public final class TestAgent {
         Await.until(
                 name + " reports: " + expected,
                 READY_TIMEOUT,
-                () -> String.valueOf(client().health().coordinationWarning()),
+                () -> findPendingWork(client().health()).orElse(""),
                 pendingWork -> pendingWork.contains(expected));
     }
 
@@ -398,15 +400,31 @@ public final class TestAgent {
         });
     }
 
-/** Waits until the agent has saved its member's present position, so that it would find a rollback behind that. */
-public void awaitHighWaterMark() {
-long index = findNumber("\"raftIndex\":(\\d+)", new Etcdctl(endpoint()).run("endpoint", "status", "-w=json"));
-Path file = stateDirectory().resolve("high-water.json");
-Await.until(name + " has saved its high-water mark", READY_TIMEOUT,
-() -> Files.exists(file) && findNumber("(?s)\"localMark\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
-}
+    /** Waits until the agent has saved its member's present position, so that it would find a rollback behind that. */
+    public void awaitHighWaterMark() {
+        long index = findNumber("\"raftIndex\":(\\d+)", new Etcdctl(endpoint()).run("endpoint", "status", "-w=json"));
+        Path file = stateDirectory().resolve("high-water.json");
+        Await.until(
+                name + " has saved its high-water mark",
+                READY_TIMEOUT,
+                () -> Files.exists(file)
+                        && findNumber("(?s)\"localMark\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
+    }
 
-private static long findNumber(String regex, String text) {
-return Long.parseLong(Pattern.compile(regex).matcher(text).results().findFirst().orElseThrow().group(1));
-}
+    private static long findNumber(String regex, String text) {
+        return Long.parseLong(Pattern.compile(regex)
+                .matcher(text)
+                .results()
+                .findFirst()
+                .orElseThrow()
+                .group(1));
+    }
+
+    /** Returns what the agent says about its unfinished work, if it has any. */
+    public static Optional<String> findPendingWork(HealthReport health) {
+        return health.reasons().stream()
+                .filter(reason -> reason.is(DiagnosisId.PENDING_WORK))
+                .map(Reason::message)
+                .findFirst();
+    }
 }

@@ -73,7 +73,7 @@ public final class OperationRunner {
         for (Map.Entry<AgentHost, OperationView> entry : running.entrySet()) {
             OperationRunner runner = new OperationRunner(ctl, entry.getKey());
             try {
-                runner.printTitle(entry.getValue());
+
                 OperationView result =
                         runner.follow(entry.getValue(), Level.MAIN_STEPS, EventFollower.RECONNECT_TIMEOUT);
                 runner.printResult(result);
@@ -130,9 +130,7 @@ public final class OperationRunner {
             throws AgentException, CommandException, InterruptedException {
         OperationView operation = submit(request);
         if (operation.state() == OperationState.RUNNING) {
-            if (!request.dryRun()) {
-                printTitle(operation);
-            }
+
             try (ProgressPrinter printer = new ProgressPrinter(ctl, request.dryRun() ? Level.PLAN : Level.MAIN_STEPS)) {
                 operation = newFollower(operation, printer::printStatus, EventFollower.RECONNECT_TIMEOUT)
                         .follow(terminal, interruptNotice(operation), printer)
@@ -164,10 +162,10 @@ public final class OperationRunner {
                 notice = new Notice(summarizePlan(operation), notice.details(), notice.next());
             }
             if (promptFollows) {
-// The next step is to answer.
-gates = gates.stream().map(gate -> gate.withNext(List.of())).toList();
-}
-Color color = color(operation.state());
+                // The next step is to answer.
+                gates = gates.stream().map(gate -> gate.withNext(List.of())).toList();
+            }
+            Color color = color(operation.state());
             terminal.print(
                     withAllGates
                             ? NoticeLayout.formatWithAllGates(notice, color, gates)

@@ -37,11 +37,13 @@ public record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String option
     }
 
     public HealthReport apply(HealthReport report) {
-        return report.withSteps(
-                report.checks().stream()
+        return report.withChecks(report.checks().stream()
                         .map(check -> check.with(check.message(), apply(check.next())))
-                        .toList(),
-                apply(report.next()));
+                        .toList())
+                .withReasons(report.reasons().stream()
+                        .map(reason -> reason.withNext(apply(reason.next())))
+                        .toList())
+                .withNext(apply(report.next()));
     }
 
     public List<NextStep> apply(List<NextStep> steps) {

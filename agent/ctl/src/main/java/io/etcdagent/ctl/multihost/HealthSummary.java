@@ -3,10 +3,10 @@ package io.etcdagent.ctl.multihost;
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.RemoteSteps;
+import io.etcdagent.ctl.core.Ways;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HealthReport.CheckState;
-import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.LastIncident;
@@ -16,7 +16,6 @@ import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -27,25 +26,26 @@ import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Set;
-import java.util.stream.Collectors;
+import java.util.TreeMap;
+import java.util.regex.Matcher;
 import java.util.stream.Stream;
 
 /** Combines the health reports of several hosts. Without a quorum, only each host knows its own cause. */
 public final class HealthSummary {
 
-    private static final List<ReasonKind> ABOUT_HOST =
-            List.of(ReasonKind.DIAGNOSIS, ReasonKind.UNIT, ReasonKind.CHECK, ReasonKind.AGENT);
-
+    /** The reports by the name of their host, so that the order of the list changes nothing. */
     private final Map<AgentHost, HealthReport> reports;
 
     /** The host that sees most of the cluster. */
     private final Map.Entry<AgentHost, HealthReport> witness;
 
     private HealthSummary(Map<AgentHost, HealthReport> reports) {
-        this.reports = reports;
-        this.witness = reports.entrySet().stream()
-                .min(Map.Entry.comparingByValue(Comparator.comparing((HealthReport report) ->
-                                !report.cluster().verdict().isWorking())
+        this.reports = new TreeMap<>(Comparator.comparing(AgentHost::name)
+                .thenComparing(host -> host.address().orElse("")));
+        reports.forEach((host, report) -> this.reports.put(host, Ways.select(report)));
+        this.witness = this.reports.entrySet().stream()
+                .min(Map.Entry.comparingByValue(Comparator.comparing(
+                                (HealthReport report) -> !report.cluster().hasQuorum())
                         .thenComparing(report -> report.members().isEmpty())
                         .thenComparing(report -> !ownReasons(report).isEmpty())
                         .thenComparing(report -> report.node().verdict())))
@@ -87,10 +87,9 @@ public final class HealthSummary {
                         false,
                         node.agentVersion()),
                 Stream.concat(
-                                summary.mergeReasons().stream(),
-                                problems.stream().map(problem -> Reason.problem(ReasonKind.AGENT, problem)))
+                                summary.listReasons(ctl),
+                                problems.stream().map(problem -> Reason.of(DiagnosisId.AGENT_DOWN, problem)))
                         .toList(),
-                base.findings(),
                 reports.values().stream()
                         .map(HealthReport::operation)
                         .filter(Objects::nonNull)
@@ -98,8 +97,7 @@ public final class HealthSummary {
                         .orElse(null),
                 base.disruption(),
                 base.rollout(),
-                base.coordinationWarning(),
-                summary.mergeChecks(ctl),
+                List.of(),
                 summary.joinPlans(ctl),
                 LastIncident.select(reports.values().stream()
                                 .flatMap(report -> Stream.ofNullable(report.lastIncident()))
@@ -109,78 +107,60 @@ public final class HealthSummary {
 
     /** Returns the problems that only that host can know, or knows best. */
     private static List<Reason> ownReasons(HealthReport report) {
-        List<String> ownId = Stream.ofNullable(report.node().memberId()).toList();
         return report.reasons().stream()
-                .filter(reason -> reason.impact() == Impact.PROBLEM)
-                .filter(reason -> ABOUT_HOST.stream().anyMatch(reason::is)
-                        || (reason.is(ReasonKind.FINDING)
-                                && !ownId.isEmpty()
-                                && reason.memberIds().equals(ownId)))
+                .filter(reason -> reason.local() && reason.is(Impact.PROBLEM))
                 .toList();
     }
 
-    /** Merges the reasons of all hosts. What a host says of itself replaces what the witness reports about it. */
-    private List<Reason> mergeReasons() {
+    /** Returns what the witness sees, what each host says of itself, and any first problem that the witness lacks, by rank. */
+    private Stream<Reason> listReasons(EtcdAgentCtl ctl) {
         HealthReport base = witness.getValue();
-        List<Reason> general = new ArrayList<>(base.reasons());
-        List<String> asked = reports.values().stream()
-                .flatMap(report -> Stream.ofNullable(report.node().memberId()))
-                .toList();
-        general.removeIf(reason -> reason.is(ReasonKind.CHECK)
-                && reason.impact() == Impact.WARNING
-                && asked.containsAll(reason.memberIds()));
-        List<Reason> own = new ArrayList<>();
+        List<Reason> reasons =
+                new ArrayList<>(ctl.steps(witness.getKey()).apply(base).reasons());
+        reasons.removeIf(reason -> reason.local() || isSuperseded(reason));
+        Map<List<Object>, Reason> firstByText = new HashMap<>();
+        Map<Reason, List<String>> hostsByReason = new LinkedHashMap<>();
         reports.forEach((host, report) -> {
-            List<Reason> reasons = ownReasons(report);
-            if (!reasons.isEmpty()) {
-                general.removeIf(reason -> reasons.contains(reason)
-                        || (reason.impact() == Impact.PROBLEM
-                                && (reason.is(ReasonKind.FINDING) || reason.is(ReasonKind.MEMBER))
-                                && reason.memberIds()
-                                        .equals(Stream.ofNullable(report.node().memberId())
-                                                .toList())));
+            List<Reason> all = ctl.steps(host).apply(report).reasons();
+            for (Reason reason : all) {
+                boolean unseen = reason.equals(all.get(0))
+                        && reason.is(Impact.PROBLEM)
+                        && !isSuperseded(reason)
+                        && base.reasons().stream()
+                                .noneMatch(known -> known.id().equals(reason.id()) && known.is(Impact.PROBLEM));
+                if (reason.local() || unseen) {
+                    // The screen joins the warnings that have a summary.
+                    boolean joinable = reason.summary() == null && (reason.is(Impact.WARNING) || !reason.local());
+                    Reason first = joinable
+                            ? firstByText.computeIfAbsent(List.of(reason.id(), reason.message()), key -> reason)
+                            : reason;
+                    hostsByReason
+                            .computeIfAbsent(first, key -> new ArrayList<>())
+                            .add(host.name());
+                }
             }
-            // A host that is cut off has no fault of its own to report.
-            Stream<Reason> shown = reasons.isEmpty()
-                            && report.cluster().verdict() != base.cluster().verdict()
-                    ? report.reasons().stream()
-                            .filter(reason -> reason.impact() == Impact.PROBLEM)
-                            .limit(1)
-                    : reasons.stream();
-            shown.forEach(reason -> own.add(new Reason(
-                    reason.kind(),
-                    reason.impact(),
-                    reason.memberIds(),
-                    "On " + host.name() + ": " + reason.message(),
-                    reason.logLine())));
         });
-        general.addAll(
-                (int) general.stream()
-                        .takeWhile(reason -> reason.memberIds().isEmpty() && reason.impact() == Impact.PROBLEM)
-                        .count(),
-                own);
-        return general;
+        // Within a rank, what concerns the whole cluster comes first, and then a host's word about itself.
+        List<Reason> merged = new ArrayList<>(
+                reasons.stream().filter(reason -> reason.memberIds().isEmpty()).toList());
+        hostsByReason.forEach((reason, hosts) -> (reason.local() ? merged : reasons)
+                .add(reason.withMessage("On " + String.join(", ", hosts) + ": " + reason.message())));
+        return Stream.concat(merged.stream(), reasons.stream())
+                .distinct()
+                .sorted(Comparator.comparing(Reason::impact).thenComparingInt(Reason::rank));
     }
 
-    /**
-     * Returns the warnings of the hosts without a problem. One that several have is shown once, with the steps for
-     * the first.
-     */
-    private List<CheckView> mergeChecks(EtcdAgentCtl ctl) {
-        Map<String, CheckView> firstByText = new HashMap<>();
-        Map<CheckView, List<AgentHost>> hostsByCheck = new LinkedHashMap<>();
-        reports.forEach((host, report) -> report.checks().stream()
-                .filter(check -> check.state() == CheckState.WARNING
-                        && (ownReasons(report).isEmpty() || isPreflightWithoutDiagnosis(check, report)))
-                .map(check -> firstByText.computeIfAbsent(check.id() + " " + check.message(), ignored -> check))
-                .forEach(check -> hostsByCheck
-                        .computeIfAbsent(check, ignored -> new ArrayList<>())
-                        .add(host)));
-        List<CheckView> checks = new ArrayList<>();
-        hostsByCheck.forEach((check, hosts) -> checks.add(check.with(
-                hosts.stream().map(AgentHost::name).collect(Collectors.joining(", ", "On ", ": ")) + check.message(),
-                ctl.steps(hosts.get(0)).apply(check.next()))));
-        return checks;
+    /** Returns whether the host that a reason is about has said something as urgent of itself, or has no such warning. */
+    private boolean isSuperseded(Reason reason) {
+        return reports.values().stream()
+                .filter(report -> report.node().memberId() != null
+                        && reason.memberIds().equals(List.of(report.node().memberId())))
+                .anyMatch(report -> reason.is(Impact.PROBLEM)
+                        ? !reason.is(DiagnosisId.MAINTENANCE)
+                                && ownReasons(report).stream().anyMatch(own -> own.rank() <= reason.rank())
+                        : reason.summary() != null
+                                || report.reasons().stream()
+                                        .anyMatch(own -> own.local() && own.id().equals(reason.id())));
     }
 
     /**
@@ -202,8 +182,7 @@ public final class HealthSummary {
                 boolean repeated = !shown.add(task) && general;
                 boolean hearsay = step.isManual() && general && !host.equals(witness.getKey());
                 if (!hearsay && !(known && (answered || repeated))) {
-                    // An agent's steps speak of "this host" and "that change".
-                    steps.addAll(remote.apply(List.of(step.withPrefix("From " + host.name() + ": "))));
+                    steps.addAll(remote.apply(List.of(nameHost(step, host))));
                 }
             }
         }
@@ -211,17 +190,18 @@ public final class HealthSummary {
         return steps;
     }
 
-    /** Returns whether the check is the only place that says what the host's steps correct. */
-    private static boolean isPreflightWithoutDiagnosis(CheckView check, HealthReport report) {
-        return check.id().equals(CheckView.PREFLIGHT)
-                && ownReasons(report).stream().noneMatch(reason -> reason.is(ReasonKind.DIAGNOSIS));
+    /** Rewords a step for a reader who is not on its host. A command gets its place from {@link RemoteSteps}. */
+    private static NextStep nameHost(NextStep step, AgentHost host) {
+        NextStep named = step.withPurpose(
+                step.purpose().replaceAll("[Tt]his (host|member)", Matcher.quoteReplacement(host.name())));
+        return step.isManual() && step.where().isHere() ? named.withPrefix("On " + host.name() + ": ") : named;
     }
 
     /** What a step does, and on which of the listed hosts. */
     private record Task(List<AgentHost> hosts, List<ActionView> actions) {}
 
     /**
-     * Returns the hosts with a cause of their own or to which the witness refers, and then the witness.
+     * Returns the hosts with a cause of their own or to which the witness refers, the worst first, and the witness.
      */
     private List<AgentHost> hostsWithPlan(EtcdAgentCtl ctl) {
         AgentHost last = witness.getKey();
@@ -233,8 +213,13 @@ public final class HealthSummary {
                 .filter(entry -> entry.getKey().equals(last)
                         || referred.contains(entry.getKey())
                         || !ownReasons(entry.getValue()).isEmpty())
+                .sorted(Comparator.comparingInt(
+                                (Map.Entry<AgentHost, HealthReport> entry) -> ownReasons(entry.getValue()).stream()
+                                        .mapToInt(Reason::rank)
+                                        .min()
+                                        .orElse(Integer.MAX_VALUE))
+                        .thenComparing(witness::equals))
                 .map(Map.Entry::getKey)
-                .sorted(Comparator.comparing(last::equals))
                 .toList();
     }
 

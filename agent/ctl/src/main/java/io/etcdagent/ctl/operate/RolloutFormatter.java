@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.operate;
 
-import static io.etcdagent.ctl.terminal.Text.formatMember;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.core.BriefProgress;
@@ -124,7 +123,6 @@ public final class RolloutFormatter {
         List<String> lines = new ArrayList<>();
         if (previous == null) {
             lines.add(formatTitle(rollout));
-            lines.add("  " + formatRequest(rollout));
         } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
             lines.addAll(formatSummary(rollout));
         }
@@ -456,7 +454,7 @@ public final class RolloutFormatter {
     }
 
     private static String formatMemberName(RolloutMemberView member) {
-        return formatMember(NextStep.sanitizeName(member.name()), member.id());
+        return member.name().isEmpty() ? member.id() : NextStep.sanitizeName(member.name());
     }
 
     private static String formatMemberNames(List<RolloutMemberView> members) {

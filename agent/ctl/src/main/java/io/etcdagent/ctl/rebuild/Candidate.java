@@ -27,7 +27,7 @@ public record Candidate(Host host, HealthReport health, OperationView dryRun, So
     }
 
     public boolean hasQuorum() {
-        return health.cluster().verdict().isWorking();
+        return health.cluster().hasQuorum();
     }
 
     /** Returns the results of the given gates in the dry run. */

@@ -310,7 +310,7 @@ public final class ClusterRebuild {
     private HealthReport awaitQuorum(Host host) throws HostException, InterruptedException {
         for (int poll = 0; poll < MAX_QUORUM_POLLS; poll++) {
             HealthReport health = host.health();
-            if (health.cluster().verdict().isWorking()) {
+            if (health.cluster().hasQuorum()) {
                 return health;
             }
             operator.sleep(POLL_INTERVAL);

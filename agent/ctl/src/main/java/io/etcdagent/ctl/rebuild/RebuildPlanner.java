@@ -1,6 +1,7 @@
 package io.etcdagent.ctl.rebuild;
 
 import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
@@ -10,7 +11,6 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -161,7 +161,7 @@ public final class RebuildPlanner {
         for (Candidate candidate : candidates) {
             Host host = candidate.host();
             for (Reason reason : candidate.health().reasons()) {
-                if (reason.is(ReasonKind.OTHER_CLUSTER)) {
+                if (reason.is(DiagnosisId.TWO_CLUSTERS) || reason.is(DiagnosisId.OTHER_CLUSTER)) {
                     return Optional.of(Obstacle.of(host, reason.message(), NextStep.findCause()));
                 }
             }

@@ -1,87 +1,78 @@
 package io.etcdagent.ctl.status;
 
-import static io.etcdagent.ctl.terminal.Text.formatMember;
-
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.NoticeLayout;
-import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.client.AgentException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 
 @Command(
         name = "diagnose",
         description = {
-            "Show the evidence for the diagnosis of the local member",
+            "Show what is wrong, with all evidence and steps",
             "Works without quorum and while etcd is down. The exit status is 1 if a problem is found."
         },
-        footer = {"  etcd-agentctl diagnose", "  etcd-agentctl diagnose -o json | jq -r '.findings[0].id'"})
+        footer = {"  etcd-agentctl diagnose", "  etcd-agentctl diagnose -o json | jq -r '.reasons[0].id'"})
 public final class DiagnoseCommand implements Subcommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
         DiagnosisReport report = ctl.agent().diagnosis();
-        ctl.print(report, view -> format(view, ctl.steps()));
-        return report.healthy() && report.findings().isEmpty() ? ExitCode.OK : ExitCode.FAILED;
+        // A consequence is worth showing only with its evidence.
+        List<Reason> reasons = report.reasons().stream()
+                .filter(reason -> !reason.is(Reason.Impact.CONSEQUENCE) || reason.caution() != null)
+                .toList();
+        boolean found = !report.healthy()
+                || reasons.stream().anyMatch(reason -> reason.is(Reason.Impact.PROBLEM) || reason.caution() != null);
+        ctl.print(report, view -> format(view.withReasons(reasons), found, ctl));
+        return found ? ExitCode.FAILED : ExitCode.OK;
     }
 
-    private static List<String> format(DiagnosisReport report, RemoteSteps steps) {
+    private static List<String> format(DiagnosisReport report, boolean found, EtcdAgentCtl ctl) {
         List<String> lines = new ArrayList<>();
-        List<FindingView> findings = report.findings();
-        if (findings.isEmpty()) {
-            String subject = formatMember(report.memberName(), report.memberId()) + " on " + report.host();
-            lines.add(
-                    report.healthy()
-                            ? Color.GREEN.apply("No problems found with " + subject + ".")
-                            : Color.RED.apply(subject + " is unhealthy, but no known cause was found."));
-            lines.add("  " + report.summary());
-            lines.addAll(NoticeLayout.formatNextSteps(steps.apply(report.next())));
+        if (!found) {
+            lines.add(Color.GREEN.apply("No problems found.") + " " + report.summary());
         }
-        for (int i = 0; i < findings.size(); i++) {
-            if (i > 0) {
-                lines.add("");
-            }
-            addFinding(findings.get(i), i == 0 ? Color.RED.apply("PROBLEM") : Color.YELLOW.apply("ALSO"), steps, lines);
+        for (Reason reason : report.reasons()) {
+            String other = reason.is(Reason.Impact.WARNING) ? "WARNING" : "ALSO";
+            String label = lines.isEmpty() && !reason.is(Reason.Impact.WARNING)
+                    ? Color.RED.apply("PROBLEM")
+                    : Color.YELLOW.apply(other);
+            lines.addAll(
+                    Paragraph.wrapMessage(label + ' ' + reason.id() + ": ", reason.message(), "    ", ctl.columns()));
+            addLabeled("  Log:      ", Stream.ofNullable(reason.logLine()).toList(), ctl, lines);
+            addLabeled("  Details:  ", reason.details(), ctl, lines);
+            addLabeled("  Caution:  ", Stream.ofNullable(reason.caution()).toList(), ctl, lines);
+            ctl.steps()
+                    .apply(reason.next().stream()
+                            .filter(step -> !report.next().contains(step))
+                            .toList())
+                    .forEach(step -> lines.addAll(NoticeLayout.formatStep(step, ctl.columns())));
         }
-        for (String skippedCheck : report.skippedChecks()) {
-            lines.add("");
-            lines.add(Color.YELLOW.apply("Not checked: ") + skippedCheck);
+        addLabeled("Not checked: ", report.skippedChecks(), ctl, lines);
+        if (!report.healthy() && report.reasons().stream().allMatch(reason -> reason.caution() == null)) {
+            lines.add("No known cause was found. "
+                    + (report.logTail().isEmpty() ? "The etcd log is empty." : "Last lines of the etcd log:"));
+            lines.addAll(NoticeLayout.indent(report.logTail()));
         }
-        if (!report.healthy() && findings.isEmpty()) {
-            lines.add("");
-            lines.add(report.logTail().isEmpty() ? "The etcd log is empty." : "Last lines of the etcd log:");
-            report.logTail().forEach(line -> lines.add("  " + line));
-        }
+        lines.addAll(NoticeLayout.formatNextSteps(ctl.steps().apply(report.next()), ctl.columns()));
         return lines;
     }
 
-    private static void addFinding(FindingView finding, String label, RemoteSteps steps, List<String> lines) {
-        lines.add(label + ' ' + finding.id() + ": " + finding.diagnosis());
-        String evidence = finding.evidence();
-        if (evidence != null) {
-            lines.add("  Log:      " + evidence);
-        }
-        addLabeled("  Details:  ", finding.reasons(), lines);
-        lines.add("  Caution:  " + finding.avoid());
-
-        addLabeled(
-                "  Next:     ",
-                steps.apply(finding.nextSteps()).stream().map(NextStep::text).toList(),
-                lines);
-    }
-
-    /** Adds the label before the first value, and aligns the remaining values below that value. */
-    private static void addLabeled(String label, List<String> values, List<String> lines) {
+    /** Adds the label before the first value, and aligns the remaining lines below that value. */
+    private static void addLabeled(String label, List<String> values, EtcdAgentCtl ctl, List<String> lines) {
+        String indent = " ".repeat(label.length());
         for (int i = 0; i < values.size(); i++) {
-            lines.add((i == 0 ? label : " ".repeat(label.length())) + values.get(i));
+            lines.addAll(Paragraph.wrapMessage(i == 0 ? label : indent, values.get(i), indent, ctl.columns()));
         }
     }
 }

@@ -1,13 +1,13 @@
 package io.etcdagent.ctl.status;
 
-import static io.etcdagent.ctl.terminal.Text.formatMember;
-
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.core.Ways;
 import io.etcdagent.ctl.multihost.HealthSummary;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
@@ -53,6 +53,7 @@ public final class HealthCommands {
             },
             footer = {"  etcd-agentctl health", "  etcd-agentctl health --detail"})
     public static final class HealthCommand implements Subcommand {
+        private static final String DETAIL = "health --detail";
 
         @Option(
                 names = "--detail",
@@ -65,23 +66,30 @@ public final class HealthCommands {
                 return askAll(ctl);
             }
             HealthReport report = ctl.host().checkHealth();
-            print(ctl, ctl.isJson() ? report : ctl.steps().apply(report), detail, ctl.hosts());
+            HealthReport shown = ctl.steps().apply(detail ? report : Ways.select(report));
+            print(ctl, ctl.isJson() ? report : shown, ctl.hosts(), hasOtherWays(report) ? "diagnose" : null);
             return ExitCode.of(overallVerdict(report));
         }
 
-        private static void print(EtcdAgentCtl ctl, HealthReport report, boolean detail, List<AgentHost> hosts) {
+        private static boolean hasOtherWays(HealthReport report) {
+            return Ways.select(report.next()).size() < report.next().size();
+        }
+
+        /** Prints a report. {@code otherWays} is the subcommand that shows the rest of its plan, if any was left out. */
+        private void print(EtcdAgentCtl ctl, HealthReport report, List<AgentHost> hosts, @Nullable String otherWays) {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(formatClassic(report));
-            } else {
-                HealthScreen screen =
-                        new HealthScreen(report, ctl.steps(hosts.get(0)).command(hosts, "history"), ctl.columns());
-                ctl.print(
-                        report,
-                        view -> detail
-                                ? screen.formatDetail()
-                                : screen.formatSummary(
-                                        ctl.steps(hosts.get(0)).command(hosts, "health --detail"), hosts.size() > 1));
+                return;
             }
+            RemoteSteps steps = ctl.steps(hosts.get(0));
+            HealthScreen screen = new HealthScreen(report, steps.command(hosts, "history"), ctl.columns());
+            List<String> footer =
+                    otherWays == null ? List.of() : List.of("Other ways: " + steps.command(hosts, otherWays));
+            ctl.print(
+                    report,
+                    view -> detail
+                            ? screen.formatDetail()
+                            : screen.formatSummary(steps.command(hosts, DETAIL), footer, hosts.size() > 1));
         }
 
         /** Prints the health as all listed agents see it. A silent agent or a second cluster degrades the result. */
@@ -109,17 +117,18 @@ public final class HealthCommands {
                         steps.addAll(ctl.steps(host).apply(e.notice().next()));
                     }
                 });
-                print(ctl, summary.withSteps(summary.checks(), steps), /* detail= */ false, ctl.hosts());
+                boolean shortened = reports.values().stream().anyMatch(HealthCommand::hasOtherWays);
+                print(ctl, summary.withNext(steps), ctl.hosts(), shortened ? DETAIL : null);
             }
             return ExitCode.of(overallVerdict(summary));
         }
 
-        private static void printOneOfMany(EtcdAgentCtl ctl, AgentHost host, HealthReport report) {
+        private void printOneOfMany(EtcdAgentCtl ctl, AgentHost host, HealthReport report) {
             if (ctl.isJson()) {
                 ctl.terminal().print(ctl.toJsonLine(report));
             } else {
                 ctl.terminal().print(Color.BOLD.apply("==> " + host.name() + " <=="));
-                print(ctl, ctl.steps(host).apply(report), /* detail= */ true, List.of(host));
+                print(ctl, ctl.steps(host).apply(report), List.of(host), null);
             }
         }
     }
@@ -252,7 +261,7 @@ public final class HealthCommands {
     private static Color color(MemberVerdict verdict) {
         return switch (verdict) {
             case HEALTHY -> Color.GREEN;
-            case UNSTARTED -> Color.YELLOW;
+            case UNSTARTED, OTHER_CLUSTER -> Color.YELLOW;
             case UNHEALTHY, UNREACHABLE, ROLLED_BACK -> Color.RED;
         };
     }
@@ -275,7 +284,7 @@ public final class HealthCommands {
             }
             switch (member.verdict()) {
                 case HEALTHY -> lines.add(subject + " is healthy: got healthy result from " + endpoint);
-                case UNHEALTHY, ROLLED_BACK ->
+                case UNHEALTHY, ROLLED_BACK, OTHER_CLUSTER ->
                     lines.add(subject + " is unhealthy: got unhealthy result from " + endpoint);
                 case UNREACHABLE, UNSTARTED -> {
                     String error = member.error();
@@ -291,7 +300,6 @@ public final class HealthCommands {
 
     /** Reduces an error to its cause, because the classic format already names the member and the URL. */
     private static String stripMemberAndUrl(String error, MemberHealth member, String endpoint) {
-        return error.replace(formatMember(member.name(), member.id()) + " is unreachable: ", "")
-                .replace(" (" + endpoint + ')', "");
+        return error.replaceFirst("^.*? is unreachable: ", "").replace(" (" + endpoint + ')', "");
     }
 }

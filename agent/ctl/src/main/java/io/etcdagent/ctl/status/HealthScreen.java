@@ -4,13 +4,13 @@ import static io.etcdagent.ctl.terminal.Text.prefixed;
 
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.OperationRunner;
-import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.operate.LockCommands;
 import io.etcdagent.ctl.operate.RolloutFormatter;
 import io.etcdagent.ctl.status.RowBudget.Section;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
@@ -24,18 +24,19 @@ import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
-import io.etcdagent.protocol.ReasonKind;
+import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.util.ArrayList;
-import java.util.Collections;
-import java.util.Comparator;
-import java.util.HashSet;
+import java.util.Collection;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Set;
+import java.util.Objects;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -44,10 +45,8 @@ import java.util.stream.Stream;
  */
 final class HealthScreen {
 
-    /** The 24 rows of a terminal, less one for the shell's prompt. Each member beyond the third adds a row. */
+    /** The 24 rows of a terminal, less one for the shell's prompt. */
     private static final int ROWS = 23;
-
-    private static final int USUAL_MEMBERS = 3;
 
     /** How many paragraphs are shortened rather than left out: the cause, its quotation, and a change. */
     private static final int LEADING_PARAGRAPHS = 3;
@@ -55,8 +54,8 @@ final class HealthScreen {
     /** The rows that each of those gets ahead of the plan and the table. */
     private static final int MIN_PARAGRAPH_ROWS = 2;
 
-    /** How many steps make up a correction, the start that applies it, and one alternative. */
-    private static final int LEADING_STEPS = 3;
+    /** How many warnings are shown beside a problem. */
+    private static final int WARNINGS_BESIDE_PROBLEM = 2;
 
     private final HealthReport report;
     private final int columns;
@@ -71,71 +70,124 @@ final class HealthScreen {
         this.problems = reasons(Impact.PROBLEM).toList();
     }
 
-    /** A warning of either source: a reason or a check. */
-    private record Warning(Section text, List<NextStep> steps) {}
-
     /**
      * Returns the summary. Its rows go to, in this order: the beginning of the cause and its evidence, the plan, the
-     * table, the rest of that evidence, the agents' activity, further problems, warnings, and the warnings' steps.
+     * table, the rest of that evidence, further problems, and the warnings.
      *
      * @param detailCommand the command line that shows the rest
+     * @param otherWays the lines that say where the plan's other steps are
      * @param merged whether the report combines several hosts. Their causes and plans are shown at any length
      */
-    List<String> formatSummary(String detailCommand, boolean merged) {
-        int rows = ROWS + Math.max(0, report.members().size() - USUAL_MEMBERS);
-        int reserved = Paragraph.countRows(formatOmissions(99, 99, true, detailCommand), columns);
-        RowBudget budget = new RowBudget(merged ? Integer.MAX_VALUE : rows - reserved, columns);
-
+    List<String> formatSummary(String detailCommand, List<String> otherWays, boolean merged) {
+        int reserved = Paragraph.countRows(formatWarningsHeading(99, detailCommand), columns)
+                + Paragraph.countRows(otherWays, columns);
+        RowBudget budget = new RowBudget(merged && !problems.isEmpty() ? Integer.MAX_VALUE : ROWS - reserved, columns);
         List<Section> causes =
                 formatCauses(problems).stream().map(budget::section).toList();
         List<Section> leading = causes.stream().limit(LEADING_PARAGRAPHS).toList();
         leading.forEach(section -> section.showMore(MIN_PARAGRAPH_ROWS));
-        List<NextStep> steps = merged ? report.next() : selectSteps(report.next());
-        Section plan = showPlan(budget, steps, detailCommand);
+        Section plan = showPlan(budget, nextSteps(), detailCommand);
         Section table = budget.section(formatShortTable());
         table.showWhole();
         leading.forEach(section -> section.showMore(Integer.MAX_VALUE));
-        Section activity = budget.section(formatActivity(/* detail= */ false));
-        activity.showMore(MIN_PARAGRAPH_ROWS);
         for (Section cause : causes) {
             if (!cause.showWhole()) {
                 break;
             }
         }
-        Section tolerance = budget.section(formatTolerance());
-        tolerance.showWhole();
         // Beside a present problem, a past one would read as its cause.
-        Section incident = budget.section(problems.isEmpty() ? lastIncident : List.of());
-        incident.showWhole();
-        activity.showMore(Integer.MAX_VALUE);
+        Section state = budget.section(Stream.of(
+                        formatTolerance(),
+                        formatWorkInProgress(),
+                        problems.isEmpty() ? lastIncident : List.<String>of())
+                .flatMap(List::stream)
+                .toList());
+        state.showWhole();
 
-        List<Warning> findings = reasons(Impact.WARNING)
-                .filter(this::isRelevant)
-                .map(reason -> new Warning(budget.section(formatWarning(reason)), List.of()))
-                .toList();
-        List<CheckView> warningChecks = warningChecks(merged);
-        List<Warning> checks = warningChecks.stream()
-                .filter(check -> problems.isEmpty() || check.id().equals(CheckView.PREFLIGHT))
-                .map(check -> new Warning(budget.section(formatWarning(check)), check.next()))
-                .toList();
-        long hiddenWarnings = reasons(Impact.WARNING).count() + warningChecks.size();
-        for (Warning warning : Stream.concat(findings.stream(), checks.stream()).toList()) {
-            if (!warning.text().showWhole() && problems.isEmpty()) {
-                warning.text().showMore(MIN_PARAGRAPH_ROWS);
-            }
-            hiddenWarnings -= warning.text().isHidden() ? 0 : 1;
-        }
-
-        List<Section> body = new ArrayList<>(causes);
-        findings.forEach(warning -> body.add(warning.text()));
-        body.addAll(List.of(activity, table, tolerance, incident));
-        body.addAll(showWithSteps(budget, checks, steps));
+        List<Section> body =
+                Stream.concat(causes.stream(), Stream.of(table, state)).toList();
         List<String> lines = new ArrayList<>();
         body.forEach(section -> lines.addAll(section.visibleLines()));
-        boolean shortened = !body.stream().allMatch(Section::isComplete);
-        lines.addAll(formatOmissions(hiddenWarnings, report.next().size() - steps.size(), shortened, detailCommand));
+        List<String> warnings = showWarnings(budget, detailCommand);
+        lines.addAll(
+                warnings.isEmpty() && !body.stream().allMatch(Section::isComplete)
+                        ? List.of("More: " + detailCommand)
+                        : warnings);
         lines.addAll(plan.visibleLines());
+        lines.addAll(otherWays);
         return lines;
+    }
+
+    /** Returns the plan, or for a healthy cluster, the step of the first warning. */
+    private List<NextStep> nextSteps() {
+        return report.next().isEmpty() && problems.isEmpty()
+                ? reasons(Impact.WARNING).findFirst().map(Reason::next).orElse(List.of())
+                : report.next();
+    }
+
+    /** Shows as many warnings as fit. The first may take more rows, because the next step is about it. */
+    private List<String> showWarnings(RowBudget budget, String detailCommand) {
+        Collection<List<Reason>> groups = reasons(Impact.WARNING)
+                .collect(Collectors.groupingBy(
+                        reason -> Objects.requireNonNullElse(reason.summary(), reason.message()),
+                        LinkedHashMap::new,
+                        Collectors.toList()))
+                .values();
+        List<String> lines = new ArrayList<>();
+        int shown = 0;
+        for (List<Reason> group : groups) {
+            boolean leads = shown == 0 && problems.isEmpty();
+            List<String> text = new ArrayList<>(wrap("  ", describe(group)));
+            text.addAll(leads ? formatLogLine(group.get(0)) : List.of());
+            Section section = budget.section(text);
+            section.showMore(shown == 0 ? LEADING_PARAGRAPHS * MIN_PARAGRAPH_ROWS : MIN_PARAGRAPH_ROWS);
+            lines.addAll(section.visibleLines());
+            shown += section.isHidden() ? 0 : 1;
+            if (section.isHidden() || (shown == WARNINGS_BESIDE_PROBLEM && !problems.isEmpty())) {
+                break;
+            }
+        }
+        lines.addAll(0, groups.isEmpty() ? List.of() : formatWarningsHeading(groups.size() - shown, detailCommand));
+        return lines;
+    }
+
+    private static List<String> formatWarningsHeading(int hidden, String detailCommand) {
+        return List.of(Color.YELLOW.apply("Warnings") + " (" + (hidden == 0 ? "" : hidden + " ") + "more: "
+                + detailCommand + "):");
+    }
+
+    /** Describes the same warning of several hosts in one sentence. */
+    private String describe(List<Reason> group) {
+        List<String> hosts = new ArrayList<>();
+        for (MemberHealth member : HealthCommands.sortByName(report.members())) {
+            group.stream()
+                    .filter(reason ->
+                            reason.summary() != null && reason.memberIds().contains(member.id()))
+                    .findFirst()
+                    .ifPresent(reason -> hosts.add(
+                            member.name() + (reason.measurement() == null ? "" : " (" + reason.measurement() + ")")));
+        }
+        return hosts.isEmpty()
+                ? group.get(0).message()
+                : group.get(0).summary() + " on " + Place.joinWords(hosts) + ".";
+    }
+
+    /** Names the running rollout or operation, unless a problem does. */
+    private List<String> formatWorkInProgress() {
+        RolloutView rollout = report.rollout();
+        OperationView operation = report.operation();
+        if (problems.stream().anyMatch(reason -> reason.is(DiagnosisId.MAINTENANCE))) {
+            return List.of();
+        }
+        if (rollout != null && rollout.state() == RolloutState.RUNNING) {
+            return wrap("In progress: ", rollout.describeProgress() + ".");
+        }
+        return operation == null
+                ? List.of()
+                : wrap(
+                        "In progress: ",
+                        operation.kind().wireName() + " on " + operation.memberName()
+                                + prefixed(": ", operation.message()));
     }
 
     /** Returns everything, including consequences, Raft positions, endpoints and the checks that pass. */
@@ -147,8 +199,7 @@ final class HealthScreen {
         if (isAboutNode()) {
             lines.add("Cluster is " + format(report.cluster().verdict()));
         }
-        reasons(Impact.WARNING).forEach(warning -> lines.addAll(formatWarning(warning)));
-        lines.addAll(formatActivity(/* detail= */ true));
+        lines.addAll(formatActivity());
         if (!report.members().isEmpty()) {
             lines.add("");
             lines.addAll(HealthCommands.formatMembers(report.members(), null));
@@ -163,32 +214,16 @@ final class HealthScreen {
             lines.add("No checks are enabled.");
         }
         report.checks().forEach(check -> lines.addAll(formatCheck(check)));
+        List<Reason> warnings = reasons(Impact.WARNING).toList();
+        lines.addAll(warnings.isEmpty() ? List.of() : List.of(Color.YELLOW.apply("Warnings") + ":"));
+        for (Reason warning : warnings) {
+            lines.addAll(wrap("  ", warning.message()));
+            lines.addAll(formatLogLine(warning));
+            warning.next()
+                    .forEach(step -> lines.addAll(NoticeLayout.indent(NoticeLayout.formatStep(step, columns - 2))));
+        }
         lines.addAll(NoticeLayout.formatNextSteps(report.next(), columns));
         return lines;
-    }
-
-    /** Leaves out the minor steps that follow the first alternative, unless that would save only one. */
-    private static List<NextStep> selectSteps(List<NextStep> plan) {
-        int leading = LEADING_STEPS;
-        for (int i = 0; i < plan.size(); i++) {
-            if (plan.get(i).condition() == null) {
-                // The step after it may say when it is unsafe.
-                leading = Math.max(leading, i + 2);
-            }
-        }
-        List<NextStep> selected = Stream.concat(
-                        plan.stream().limit(leading),
-                        plan.stream().skip(leading).filter(step -> !isMinor(step)))
-                .toList();
-        return plan.size() - selected.size() > 1 ? selected : plan;
-    }
-
-    /** Returns false for whatever could be the way back: a last resort, an operation, or a step on other hosts. */
-    private static boolean isMinor(NextStep step) {
-        return step.condition() == NextStep.Condition.OTHER
-                && step.where().isHere()
-                && step.actions() != null
-                && RemoteSteps.actions(step).stream().allMatch(action -> action.request() == null);
     }
 
     /**
@@ -204,58 +239,8 @@ final class HealthScreen {
         return plan;
     }
 
-    /** Returns the warnings, each followed by its steps if they fit and are not on the screen yet. */
-    private List<Section> showWithSteps(RowBudget budget, List<Warning> warnings, List<NextStep> plan) {
-        Set<NextStep> shown = new HashSet<>(plan);
-        List<Section> sections = new ArrayList<>();
-        for (Warning warning : warnings) {
-            sections.add(warning.text());
-            if (warning.text().isComplete() && !shown.containsAll(warning.steps())) {
-                Section steps = budget.section(formatSteps(warning.steps()));
-                steps.showWhole();
-                sections.add(steps);
-                shown.addAll(warning.steps());
-            }
-        }
-        return sections;
-    }
-
-    /** Returns the line that counts what is left out, if anything is. */
-    private static List<String> formatOmissions(long warnings, int steps, boolean shortened, String detailCommand) {
-        List<String> parts = new ArrayList<>();
-        if (warnings > 0) {
-            parts.add(warnings + (warnings == 1 ? " other warning" : " other warnings"));
-        }
-        if (steps > 0) {
-            parts.add(steps + " other steps");
-        }
-        if (shortened) {
-            parts.add(parts.isEmpty() ? "More" : "and more");
-        }
-        return parts.isEmpty() ? List.of() : List.of(String.join(", ", parts) + ": " + detailCommand);
-    }
-
     private Stream<Reason> reasons(Impact impact) {
         return report.reasons().stream().filter(reason -> reason.impact() == impact);
-    }
-
-    /**
-     * Returns whether a warning belongs in the summary. During an incident, it must be about the agent's unfinished
-     * work, or about an affected member. Beside a quotation, it must also have a different one.
-     */
-    private boolean isRelevant(Reason warning) {
-        if (problems.isEmpty() || warning.is(ReasonKind.AGENT)) {
-            return true;
-        }
-        if (warning.is(ReasonKind.CHECK)) {
-            // Only counted, like the checks of this host.
-            return false;
-        }
-        List<String> quoted = problems.stream()
-                .flatMap(problem -> Stream.ofNullable(problem.logLine()))
-                .toList();
-        return problems.stream().anyMatch(problem -> !Collections.disjoint(problem.memberIds(), warning.memberIds()))
-                && (warning.logLine() == null ? quoted.isEmpty() : !quoted.contains(warning.logLine()));
     }
 
     private List<String> wrap(String label, String message) {
@@ -280,22 +265,15 @@ final class HealthScreen {
             if (cause.logLine() != null) {
                 paragraphs.add(formatLogLine(cause));
             }
+            if (cause.is(DiagnosisId.UNIQUE_WRITES)) {
+                paragraphs.add(formatSteps(cause.next()));
+            }
         }
         return causes.isEmpty() ? List.of(wrap("", verdict)) : paragraphs;
     }
 
     private List<String> formatLogLine(Reason reason) {
         return reason.logLine() == null ? List.of() : Paragraph.wrap("  Log: " + reason.logLine(), "      ", columns);
-    }
-
-    private List<String> formatWarning(Reason warning) {
-        List<String> lines = new ArrayList<>(wrap(Color.YELLOW.apply("Warning: "), warning.message()));
-        lines.addAll(formatLogLine(warning));
-        return lines;
-    }
-
-    private List<String> formatWarning(CheckView check) {
-        return wrap(Color.YELLOW.apply("Warning") + " (" + check.id() + "): ", check.message());
     }
 
     private static String format(Verdict verdict) {
@@ -307,12 +285,8 @@ final class HealthScreen {
         return color.apply(verdict.wireName());
     }
 
-    private boolean has(ReasonKind kind) {
-        return problems.stream().anyMatch(reason -> reason.is(kind));
-    }
-
     /** Formats the running operation, the disruption record and the active rollout, if any. */
-    private List<String> formatActivity(boolean detail) {
+    private List<String> formatActivity() {
         List<String> lines = new ArrayList<>();
         OperationView operation = report.operation();
         if (operation != null) {
@@ -321,7 +295,7 @@ final class HealthScreen {
             lines.add("  Phase " + operation.phase().wireName() + prefixed(": ", operation.message()));
         }
         DisruptionView disruption = report.disruption();
-        if (disruption != null && (detail || !has(ReasonKind.MAINTENANCE))) {
+        if (disruption != null) {
             lines.addAll(LockCommands.formatDisruption(disruption));
         }
         RolloutView rollout = report.rollout();
@@ -373,25 +347,11 @@ final class HealthScreen {
                 && problems.stream().anyMatch(reason -> reason.memberIds().contains(member.id()));
     }
 
-    /**
-     * Returns the checks that warn, with those of the setup before the measurements. A critical check is among the
-     * reasons, and a diagnosis includes what the preflight of its host has found.
-     */
-    private List<CheckView> warningChecks(boolean merged) {
-        return report.checks().stream()
-                .filter(check -> check.state() == CheckState.WARNING)
-                .filter(check -> merged
-                        || isSkippedPreflight(check)
-                        || !(check.id().equals(CheckView.PREFLIGHT) && has(ReasonKind.DIAGNOSIS)))
-                .sorted(Comparator.comparing(check -> check.threshold() != null))
-                .toList();
-    }
-
     private List<String> formatCheck(CheckView check) {
         String label =
                 color(check.state()).apply("%-10s".formatted(check.state().wireName())) + Color.BOLD.apply(check.id());
         List<String> lines = new ArrayList<>(wrap(label + ": ", check.message()));
-        lines.addAll(formatSteps(check.next()));
+        lines.addAll(check.state() == CheckState.WARNING ? List.of() : formatSteps(check.next()));
         Double threshold = check.threshold();
         String prefix = threshold == null ? "" : "Threshold: " + formatValue(threshold, check.unit()) + ". ";
         wrap("  ", prefix + check.rationale()).forEach(line -> lines.add(Color.FAINT.apply(line)));
@@ -402,14 +362,6 @@ final class HealthScreen {
         return steps.stream()
                 .flatMap(step -> NoticeLayout.formatStep(step, columns).stream())
                 .toList();
-    }
-
-    /**
-     * Returns whether a warning is that of a preflight which could not read the settings, and so counts no blockers.
-     */
-    private static boolean isSkippedPreflight(CheckView warning) {
-        Double blockers = warning.value();
-        return warning.id().equals(CheckView.PREFLIGHT) && blockers != null && blockers == 0;
     }
 
     private static String formatUnit(UnitView unit) {

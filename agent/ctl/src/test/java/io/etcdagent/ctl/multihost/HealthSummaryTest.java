@@ -10,6 +10,7 @@ import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -17,7 +18,6 @@ import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.Verdict;
 import java.io.BufferedReader;
@@ -69,20 +69,20 @@ class HealthSummaryTest {
                         null,
                         List.of(),
                         UNIT.spell(plan))
-                .withReasons(List.of(Reason.problem(ReasonKind.DIAGNOSIS, "Down.")));
+                .withReasons(List.of(Reason.of(DiagnosisId.STOPPED, "Down.").withLocal(true)));
     }
 
     @Test
     void merge_alternativeDependsOnItsHost_isKeptAndAttributed() throws CommandException {
         Step start = Steps.START.withPurpose("Unless restored");
-        Step other = Steps.START.withPurpose("If restored").optional();
+        Step other = Steps.START.withPurpose("If this host was restored").optional();
 
         assertEquals(
                 List.of(
-                        "From e2: Unless restored: etcd-agentctl --host ssh://e2 start",
-                        "From e2: If restored: etcd-agentctl --host ssh://e1 start",
-                        "From e1: Unless restored: etcd-agentctl --host ssh://e1 start",
-                        "From e1: If restored: etcd-agentctl --host ssh://e2 start"),
+                        "Unless restored: etcd-agentctl --host ssh://e2 start",
+                        "If e2 was restored: etcd-agentctl --host ssh://e1 start",
+                        "Unless restored: etcd-agentctl --host ssh://e1 start",
+                        "If e1 was restored: etcd-agentctl --host ssh://e2 start"),
                 join(List.of(List.of(start, other.on("e2")), List.of(start, other.on("e1")))));
     }
 
@@ -94,8 +94,8 @@ class HealthSummaryTest {
 
         assertEquals(
                 List.of(
-                        "From e1: " + text + ": etcd-agentctl --host ssh://e1 health",
-                        "From e2: " + text + ": etcd-agentctl --host ssh://e1,ssh://e2 rebuild --dry-run"),
+                        text + ": etcd-agentctl --host ssh://e1 health",
+                        text + ": etcd-agentctl --host ssh://e1,ssh://e2 rebuild --dry-run"),
                 join(List.of(
                         List.of(Step.here(text, Show.PROGRESS), Step.at(Place.named("e2"), text, Show.CAUSE), rebuild),
                         List.of(Step.at(Place.named("e1"), text), rebuild))));
@@ -108,8 +108,14 @@ class HealthSummaryTest {
         EtcdAgentCtl ctl =
                 new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", "ssh://e1,ssh://e2"), InstantSource.system());
         try {
-            Reason asked = Reason.warning(ReasonKind.CHECK, "On e2.").about(List.of("e2"));
-            Reason other = Reason.warning(ReasonKind.CHECK, "On e3.").about(List.of("e3"));
+            Reason asked = Reason.of(DiagnosisId.DISK_FREE, "On e2.")
+                    .withImpact(Reason.Impact.WARNING)
+                    .withMemberIds(List.of("e2"))
+                    .withSummary("Slow");
+            Reason other = Reason.of(DiagnosisId.DISK_FREE, "On e3.")
+                    .withImpact(Reason.Impact.WARNING)
+                    .withMemberIds(List.of("e3"))
+                    .withSummary("Slow");
             Map<AgentHost, HealthReport> reports = new LinkedHashMap<>();
             ctl.hosts()
                     .forEach(host ->

@@ -92,7 +92,7 @@ public record AgentApi(
         GatesReport gates() throws ApiException;
 
         /** Diagnoses why the local member is down or unhealthy. */
-        DiagnosisReport diagnosis();
+        DiagnosisReport diagnosis() throws ApiException;
     }
 
     /** Manages operations on the local member. */

@@ -1,20 +1,26 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
-import io.etcdagent.daemon.decision.diagnosis.HostAssessor;
+import io.etcdagent.daemon.decision.diagnosis.Recommendation;
 import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
+import io.etcdagent.daemon.decision.report.Concern;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.health.HealthReports;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Rank;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GatesReport;
@@ -27,7 +33,6 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
@@ -49,8 +54,8 @@ public final class HealthApi implements AgentApi.Health {
     /** How long to wait for the preflight check. On timeout, the report contains the previous result. */
     private static final Duration PREFLIGHT_TIMEOUT = Duration.ofSeconds(1);
 
-    /** How long to wait for another attempt to read the rollout. */
-    private static final Duration ROLLOUT_TIMEOUT = Duration.ofMillis(500);
+    /** How long to wait for another attempt to read the rollout, or for the registration. */
+    private static final Duration ETCD_TIMEOUT = Duration.ofMillis(500);
 
     /** Limits the number of requests waiting for a refresh, so that they cannot exhaust the worker threads. */
     private final Semaphore refreshPermits = new Semaphore(2);
@@ -61,27 +66,29 @@ public final class HealthApi implements AgentApi.Health {
     /** How long a fresh report waits for the diagnosis, which reads etcd's log and may read its whole WAL. */
     private static final Duration DIAGNOSIS_TIMEOUT = Duration.ofSeconds(8);
 
+    /** How long a request for the diagnosis itself waits. With the health check, it is below the client's timeout. */
+    private static final Duration FULL_DIAGNOSIS_TIMEOUT = Duration.ofSeconds(48);
+
+    private static final String STILL_READING =
+            "The agent is still reading etcd's data and log. Ask again in a moment.";
+
     private final HealthMonitor monitor;
     private final HealthReports reports;
     private final PreflightMonitor preflight;
     private final DiagnosisMonitor diagnoses;
-    private final HostAssessor assessor;
+
     private final Operations operations;
     private final AgentRegistry registry;
     private final OperationServices services;
     private final Time time;
 
-    public HealthApi(
-            HealthReports reports,
-            HostAssessor assessor,
-            AgentRegistry registry,
-            OperationServices services,
-            Time time) {
+    public HealthApi(HealthReports reports, AgentRegistry registry, OperationServices services, Time time) {
+
         this.monitor = reports.cluster().health();
         this.reports = reports;
         this.preflight = reports.localChecks().preflight();
         this.diagnoses = reports.diagnoses();
-        this.assessor = assessor;
+
         this.operations = reports.operations();
         this.registry = registry;
         this.services = services;
@@ -95,16 +102,8 @@ public final class HealthApi implements AgentApi.Health {
 
     @Override
     public HealthReport freshHealth() {
-        Deadline preflightDeadline = time.after(PREFLIGHT_TIMEOUT);
-        Time.Signal preflightDone = time.signal();
-        preflight.refresh(preflightDone);
-        refresh();
         try {
-            preflightDone.await(preflightDeadline.remaining());
-            HealthObservation observation = monitor.latest();
-            if (observation.cluster().quorum() == Quorum.SERVING) {
-                reports.rollouts().retryFailedPoll(time.after(ROLLOUT_TIMEOUT));
-            }
+            HealthObservation observation = checkAgain();
             HealthReport report = reports.of(observation);
             return needsDiagnosis(report) ? diagnose(observation).orElseGet(() -> withoutDiagnosis(report)) : report;
         } catch (InterruptedException e) {
@@ -113,9 +112,30 @@ public final class HealthApi implements AgentApi.Health {
         }
     }
 
+    /** Checks the cluster and this host, and withdraws the published warnings that no longer hold. */
+    private HealthObservation checkAgain() throws InterruptedException {
+        boolean warned = reports.warnings().published() != null;
+        Deadline deadline = time.after(PREFLIGHT_TIMEOUT);
+        Time.Signal preflightDone = time.signal();
+        preflight.refresh(preflightDone);
+        reports.localChecks().node().refresh(deadline.remaining());
+        refresh();
+        preflightDone.await(deadline.remaining());
+        HealthObservation observation = monitor.latest();
+        if (observation.cluster().quorum() == Quorum.SERVING) {
+            reports.rollouts().retryFailedPoll(time.after(ETCD_TIMEOUT));
+            if (warned) {
+                reports.warnings().update(observation.cluster(), reports.concerns(observation, Optional.empty()));
+                registry.flush(ETCD_TIMEOUT);
+            }
+        }
+        return observation;
+    }
+
     private static HealthReport withoutDiagnosis(HealthReport report) {
-        Reason pending = Reason.warning(
-                ReasonKind.AGENT, "The agent is still reading etcd's data and log. Ask again in a moment.");
+        Reason pending = Concern.of(DiagnosisId.PENDING_WORK, Rank.Harm.NONE, STILL_READING)
+                .local()
+                .reason();
         return report.withReasons(
                 Stream.concat(report.reasons().stream(), Stream.of(pending)).toList());
     }
@@ -162,7 +182,8 @@ public final class HealthApi implements AgentApi.Health {
     public MembersView members() {
         // Refresh first, so that a member that has just recovered is not reported as down.
         refresh();
-        MembersView view = monitor.members();
+        HealthObservation observation = monitor.latest();
+        MembersView view = reports.verdicts().members(observation, monitor.age(observation));
         // Without a quorum, reading the registry would only delay the response.
         if (view.members().stream().noneMatch(member -> member.verdict() == MemberVerdict.HEALTHY)) {
             return view;
@@ -186,8 +207,17 @@ public final class HealthApi implements AgentApi.Health {
     }
 
     @Override
-    public DiagnosisReport diagnosis() {
-        return assessor.diagnose(operations.intent());
+    public DiagnosisReport diagnosis() throws ApiException {
+        try {
+            Recommendation diagnosed = diagnoses
+                    .diagnose(checkAgain(), operations.intent(), FULL_DIAGNOSIS_TIMEOUT)
+                    .orElseThrow(() -> ProblemType.NOT_READY.toException(STILL_READING));
+            HealthReport health = reports.of(diagnosed.observation(), Optional.of(diagnosed));
+            return diagnosed.report().withReasons(health.reasons()).withNext(health.next());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw ProblemType.NOT_READY.toException("The agent is shutting down.");
+        }
     }
 
     @Override

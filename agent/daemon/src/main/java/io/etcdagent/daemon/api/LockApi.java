@@ -20,7 +20,6 @@ import io.etcdagent.daemon.operation.engine.DisruptionUnlocker;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.LockView;
-import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.LockView.HolderView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.UnlockRequest;
@@ -61,7 +60,7 @@ public final class LockApi implements AgentApi.Locks {
             return new LockView(
                     queue.holder().map(this::holderView).orElse(null),
                     queue.waiters().stream().map(this::holderView).toList(),
-                    record.read().map(LockApi::toView).orElse(null));
+                    record.read().map(DisruptionRecord.StoredDisruption::toView).orElse(null));
         } catch (CoordinationException e) {
             throw quorumUnavailable(e);
         }
@@ -81,21 +80,6 @@ public final class LockApi implements AgentApi.Locks {
                 claimant.map(Disruption::requestedBy).orElse(null),
                 claimant.map(Disruption::since).orElse(null),
                 lock.describe(key));
-    }
-
-    static DisruptionView toView(DisruptionRecord.StoredDisruption stored) {
-        Disruption disruption = stored.disruption();
-        return new DisruptionView(
-                disruption.operation(),
-                disruption.kind(),
-                disruption.memberId(),
-                disruption.memberName(),
-                disruption.host(),
-                disruption.phase(),
-                disruption.reason(),
-                disruption.requestedBy(),
-                disruption.since(),
-                stored.token());
     }
 
     @Override

@@ -4,9 +4,9 @@ import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Response.Subscriber;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.Reason;
 import java.util.List;
 
 /**
@@ -23,17 +23,14 @@ final class LogAccess {
         if (caller.role().includes(Role.INSPECT)) {
             return report;
         }
-        return report.withLogLines(
-                report.findings().stream().map(LogAccess::withhold).toList(), List.of(WITHHELD));
+        return report.withReasons(withhold(report.reasons())).withLogTail(List.of(WITHHELD));
     }
 
     static HealthReport filter(HealthReport report, Caller caller) {
         if (caller.role().includes(Role.INSPECT)) {
             return report;
         }
-        return report.withReasons(report.reasons().stream()
-                .map(reason -> reason.withLogLine(reason.logLine() == null ? null : WITHHELD))
-                .toList());
+        return report.withReasons(withhold(report.reasons()));
     }
 
     static Subscriber<? super OperationEvent> filter(Subscriber<? super OperationEvent> subscriber, Caller caller) {
@@ -59,14 +56,9 @@ final class LogAccess {
         };
     }
 
-    private static FindingView withhold(FindingView finding) {
-        return new FindingView(
-                finding.id(),
-                finding.diagnosis(),
-                finding.evidence() == null ? null : WITHHELD,
-                finding.reasons(),
-                finding.nextSteps(),
-                finding.avoid(),
-                finding.recovery());
+    private static List<Reason> withhold(List<Reason> reasons) {
+        return reasons.stream()
+                .map(reason -> reason.withLogLine(reason.logLine() == null ? null : WITHHELD))
+                .toList();
     }
 }

@@ -32,7 +32,6 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.daemon.observation.resources.HostWarning;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Shell;
@@ -41,6 +40,7 @@ import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -850,7 +850,7 @@ public final class Backups implements AutoCloseable {
                         Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(Path.of(drop.higherBackup())));
         describeErrors()
                 .ifPresent(errors -> checks.add(CheckView.warning(
-                        HostWarning.BACKUP_ERRORS.wireName(),
+                        DiagnosisId.BACKUP_ERRORS,
                         errors.endsWith(".") ? errors : errors + ".",
                         BACKUP_RATIONALE,
                         spelling.spell(remedy))));
@@ -860,7 +860,7 @@ public final class Backups implements AutoCloseable {
         boolean overdue = ageSeconds > maxAgeSeconds;
         Step backUpNow = Step.here("To create a backup now", Call.of(Call.Kind.BACK_UP));
         checks.add(new CheckView(
-                HostWarning.BACKUP_AGE.wireName(),
+                DiagnosisId.BACKUP_AGE.wireName(),
                 overdue ? CheckState.WARNING : CheckState.OK,
                 describeLatest(),
                 ageSeconds,

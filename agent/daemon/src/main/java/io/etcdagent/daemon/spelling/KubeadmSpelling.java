@@ -86,8 +86,10 @@ public record KubeadmSpelling(String host) implements Spelling {
     public NextStep spell(Step step) {
         Optional<String> guide = findGuide(step);
         if (guide.isPresent()) {
-            String where =
-                    step.place().describe().map(hosts -> "on " + hosts + ", ").orElse("");
+            String where = step.place()
+                    .describe()
+                    .map(hosts -> "go to " + hosts + " and ")
+                    .orElse("");
             return NextStep.spelled(
                     step.beforeClause(where + "follow " + guide.get()).withActions(List.of()), List.of());
         }

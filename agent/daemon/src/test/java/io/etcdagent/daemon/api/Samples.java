@@ -9,8 +9,8 @@ import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.BackupView;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.GateId;
@@ -29,6 +29,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
@@ -77,18 +78,16 @@ public final class Samples {
             "host1",
             false,
             "etcd.service has failed",
-            List.of(new FindingView(
-                    "wiped",
-                    "The data directory was wiped.",
-                    LOG_LINE,
-                    List.of("The directory is empty."),
-                    List.of(
+            List.of(Reason.of(DiagnosisId.WIPED, "The data directory was wiped.")
+                    .withLogLine(LOG_LINE)
+                    .withDetails(List.of("The directory is empty."))
+                    .withNext(List.of(
                             NextStep.forUnit(Place.HERE, "To replace it", Operate.RECOVER)
                                     .on("host1")
                                     .optional(),
-                            NextStep.manual("Check the disk.")),
-                    "Do not restart the member.",
-                    RecoveryAdvice.RECOMMENDED)),
+                            NextStep.manual("Check the disk.")))
+                    .withCaution("Do not start it.")
+                    .withRecovery(RecoveryAdvice.RECOMMENDED)),
             List.of(LOG_LINE),
             List.of(),
             TIME,

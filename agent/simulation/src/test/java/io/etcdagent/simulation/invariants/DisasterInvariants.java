@@ -3,6 +3,7 @@ package io.etcdagent.simulation.invariants;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -511,8 +512,24 @@ public final class DisasterInvariants implements SimulatedOperator.Observer {
             stableSinceNanos = scheduler.nanos();
         }
         checkAssessment();
+        inventory.hosts().stream()
+                .filter(host ->
+                        host.isAgentResponsive() && host.isIdle() && !node(host).hasQuorum())
+                .findFirst()
+                .ifPresent(host -> requireSameCause(Headlines.compareDiagnosis(host)));
         roundStartNanos = scheduler.nanos();
         etcd.servingClusters().forEach(ledger::collectEvidence);
+    }
+
+    @Override
+    public void onReports(Map<SimulatedHost, HealthReport> reports) {
+        if (reports.size() > 1) {
+            requireSameCause(Headlines.compareLists(reports));
+        }
+    }
+
+    private void requireSameCause(Optional<String> difference) {
+        checker.require(Invariant.SAME_CAUSE, difference.isEmpty(), difference::orElseThrow);
     }
 
     @Override

@@ -31,6 +31,8 @@ public enum Invariant {
     LEAST_LOSS,
     /** S9: a host is not reported as healthy while two clusters serve. */
     SPLIT_REPORTED,
+    /** S9: {@code health}, {@code diagnose} and every order of a list of hosts lead with the same cause. */
+    SAME_CAUSE,
     /** S11: in a quiet cluster, the first suggested step is accepted, or asks for consent. */
     FIRST_STEP_ACCEPTED
 }

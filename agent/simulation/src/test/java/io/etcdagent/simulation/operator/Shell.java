@@ -14,7 +14,6 @@ import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
@@ -25,6 +24,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.simulation.etcd.SimulatedConnection;
 import io.etcdagent.simulation.etcd.SimulatedEtcd;
 import io.etcdagent.simulation.host.SimulatedHost;
@@ -212,7 +212,7 @@ public final class Shell {
             case DIAGNOSE -> {
                 DiagnosisReport diagnosis = call(host, api -> api.health().diagnosis());
                 yield Output.succeeded(
-                        diagnosis.findings().stream().map(FindingView::id).toList() + " " + diagnosis.summary(),
+                        diagnosis.reasons().stream().map(Reason::id).toList() + " " + diagnosis.summary(),
                         diagnosis.next());
             }
             case GATES ->

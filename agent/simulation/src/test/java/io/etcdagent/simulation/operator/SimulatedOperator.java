@@ -91,6 +91,9 @@ public final class SimulatedOperator {
 
         default void beforeRound() {}
 
+        /** Called with the health reports of a round, before any step is taken. Must not let time pass. */
+        default void onReports(Map<SimulatedHost, HealthReport> reports) {}
+
         /**
          * Called after a command that a plan suggests first.
          *
@@ -215,6 +218,7 @@ public final class SimulatedOperator {
                 log(host.name() + "$ etcd-agentctl health", Shell.summarize(report), report.next());
             });
         }
+        observer.onReports(reports);
         reports.forEach((host, report) -> tasks.addAll(0, toTasks(host, report.next(), true)));
         return List.copyOf(inventory.hosts()).stream()
                 .allMatch(host -> reports.containsKey(host) || inventory.isLost(host.name()));
@@ -447,7 +451,7 @@ public final class SimulatedOperator {
                                         .isEmpty()
                                 : joinedCluster(task).isEmpty()
                                         || joinedCluster(task).equals(chosenCluster());
-                    case OTHER -> false;
+                    case OTHER, PREVIOUS_STEP -> false;
                 })
                 .orElse(true);
     }
@@ -483,7 +487,9 @@ public final class SimulatedOperator {
         List<Task> result = new ArrayList<>();
         for (int index = 0; index < steps.size(); index++) {
             NextStep step = steps.get(index);
-            if (!step.isManual() && step.condition() != Condition.OTHER) {
+            if (!step.isManual()
+                    && step.condition() != Condition.OTHER
+                    && step.condition() != Condition.PREVIOUS_STEP) {
                 Optional<Condition> condition = Optional.ofNullable(step.condition());
                 int cost = condition
                         .map(value -> value == Condition.HOST_LOST ? 1 : LOSS_COST)

@@ -9,11 +9,11 @@ import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.decision.advice.RepairPlanner;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
@@ -140,7 +140,7 @@ class FirstScreenSimulationTest {
             HealthReport early = cluster.health(cluster.host1);
             assertEquals(
                     List.of(
-                            "This host reaches no quorum, because host2 and host3 do not respond. Their hosts are down or cut off from this one."),
+                            "This host reaches no quorum, because host2 and host3 do not respond. Their ports cannot be reached: their hosts are down or cut off from this one."),
                     messages(early, Impact.PROBLEM));
             assertTrue(early.next().get(0).text().startsWith("Bring back host2 or host3"), early::toString);
             assertEquals(List.of("etcd-agentctl health"), commands(early));
@@ -189,7 +189,7 @@ class FirstScreenSimulationTest {
             assertEquals(3, report.members().size());
             assertEquals(
                     List.of(
-                            "This host reaches no quorum, because host2 and host3 do not respond. Their hosts are down or cut off from this one."),
+                            "This host reaches no quorum, because host2 and host3 do not respond. Their ports cannot be reached: their hosts are down or cut off from this one."),
                     messages(report, Impact.PROBLEM));
             assertTrue(commands(report).contains("etcd-agentctl rebuild --dry-run"), report::toString);
         });
@@ -225,8 +225,8 @@ class FirstScreenSimulationTest {
 
             HealthReport report = cluster.health(cluster.host3);
 
-            assertTrue(report.reasons().get(0).is(ReasonKind.QUORUM), report::toString);
-            assertTrue(report.reasons().get(1).is(ReasonKind.DIAGNOSIS), report::toString);
+            assertTrue(report.reasons().get(0).is(DiagnosisId.NO_QUORUM), report::toString);
+            assertTrue(report.reasons().get(1).local(), report::toString);
             assertEquals(2, messages(report, Impact.PROBLEM).size(), report::toString);
             assertEquals("etcd-agentctl start", commands(report).get(0));
         });
@@ -244,7 +244,7 @@ class FirstScreenSimulationTest {
 
             HealthReport report = cluster.health(cluster.host2);
 
-            assertTrue(report.reasons().get(0).is(ReasonKind.QUORUM), report::toString);
+            assertTrue(report.reasons().get(0).is(DiagnosisId.NO_QUORUM), report::toString);
             assertEquals(List.of("etcd-agentctl health"), commands(report));
         });
     }
@@ -271,7 +271,9 @@ class FirstScreenSimulationTest {
                             .run(cluster.host3, "etcd-agentctl leave --yes")
                             .outcome());
             cluster.sleep(Duration.ofMinutes(1));
-            assertEquals(List.of(), cluster.health(cluster.host1).reasons());
+            assertEquals(
+                    List.of("The cluster has only two voters."),
+                    messages(cluster.health(cluster.host1), Impact.WARNING));
         });
     }
 
@@ -346,9 +348,7 @@ class FirstScreenSimulationTest {
 
             HealthReport report = cluster.health(cluster.host1);
             assertEquals(Verdict.HEALTHY, report.verdict());
-            assertEquals(
-                    List.of("On host3, etcd will not start at boot. Run health there."),
-                    messages(report, Impact.WARNING));
+            assertEquals(List.of("etcd will not start at boot on host3."), messages(report, Impact.WARNING));
             String key = agents + cluster.host3.data().orElseThrow().memberId().hex();
             KeyValue registration = etcd.get(key, Duration.ofSeconds(5)).orElseThrow();
             cluster.sleep(Duration.ofMinutes(6));
@@ -356,7 +356,9 @@ class FirstScreenSimulationTest {
 
             cluster.host3.crash(Duration.ofHours(1));
             cluster.sleep(Duration.ofMinutes(1));
-            assertEquals(List.of(), cluster.health(cluster.host1).reasons());
+            assertEquals(
+                    List.of("The agent is not running on host3."),
+                    messages(cluster.health(cluster.host1), Impact.WARNING));
         });
     }
 }

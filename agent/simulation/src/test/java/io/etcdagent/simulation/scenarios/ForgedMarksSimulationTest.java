@@ -13,10 +13,10 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.simulation.etcd.SimulatedEtcd;
 import io.etcdagent.simulation.host.SimulatedAgent;
@@ -114,10 +114,10 @@ class ForgedMarksSimulationTest {
                     .orElseThrow();
         }
 
-        private FindingView cause() {
+        private Reason cause() {
             return assertDoesNotThrow(() -> victim.call(api -> api.health().diagnosis()))
                     .orElseThrow()
-                    .findings()
+                    .reasons()
                     .get(0);
         }
     }
@@ -147,10 +147,10 @@ class ForgedMarksSimulationTest {
                     null,
                     0);
 
-            FindingView cause = cluster.cause();
+            Reason cause = cluster.cause();
 
             assertEquals(RecoveryAdvice.OPERATOR_DECISION, cause.recovery());
-            List<String> commands = commands(cause.nextSteps());
+            List<String> commands = commands(cluster.victim.diagnosis().next());
             assertTrue(commands.stream().noneMatch(command -> command.contains("recover")), commands::toString);
             String key = PREFIX + cluster.victimId;
             assertTrue(commands.stream().anyMatch(command -> command.endsWith(" del " + key)), commands::toString);
@@ -173,11 +173,11 @@ class ForgedMarksSimulationTest {
             cluster.victim.restoreDiskImage(image);
             scheduler.sleep(Duration.ofMinutes(3), "the host boots");
 
-            FindingView cause = cluster.cause();
+            Reason cause = cluster.cause();
 
             assertEquals(DiagnosisId.ROLLED_BACK.wireName(), cause.id());
             assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
-            assertTrue(cause.reasons().toString().contains(PREFIX + cluster.victimId), cause::toString);
+            assertTrue(cause.details().toString().contains(PREFIX + cluster.victimId), cause::toString);
         });
     }
 

@@ -103,7 +103,7 @@ class HarmfulChangeSimulationTest {
     }
 
     private static List<String> diagnose(SimulatedHost host) throws Exception {
-        return host.call(api -> api.health().diagnosis()).orElseThrow().findings().stream()
+        return host.call(api -> api.health().diagnosis()).orElseThrow().reasons().stream()
                 .map(finding -> finding.id())
                 .toList();
     }
@@ -381,7 +381,7 @@ class HarmfulChangeSimulationTest {
     }
 
     private static boolean isDiagnosed(SimulatedHost host, DiagnosisId id) throws Exception {
-        return host.call(api -> api.health().diagnosis()).orElseThrow().findings().stream()
+        return host.call(api -> api.health().diagnosis()).orElseThrow().reasons().stream()
                 .anyMatch(finding -> finding.id().equals(id.wireName()));
     }
 

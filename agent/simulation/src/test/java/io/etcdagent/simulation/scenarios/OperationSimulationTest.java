@@ -294,7 +294,7 @@ class OperationSimulationTest {
                     expected.wireName(),
                     target.call(api -> api.health().diagnosis())
                             .orElseThrow()
-                            .findings()
+                            .reasons()
                             .get(0)
                             .id());
         }

@@ -25,6 +25,7 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
@@ -120,9 +121,9 @@ public final class AgentMetrics {
             }
         }
         for (MemberHealth member : report.members()) {
-            report.findings().stream()
-                    .filter(finding -> finding.memberIds().contains(member.id()))
-                    .map(finding -> List.of(finding.id(), finding.warning() ? "warning" : "degraded"))
+            report.reasons().stream()
+                    .filter(reason -> reason.memberIds().contains(member.id()) && !reason.is(Reason.Impact.CONSEQUENCE))
+                    .map(reason -> List.of(reason.id(), reason.is(Reason.Impact.WARNING) ? "warning" : "degraded"))
                     .distinct()
                     .forEach(labels -> page.put(
                             "etcd_agent_member_finding", 1, member.name(), member.id(), labels.get(0), labels.get(1)));

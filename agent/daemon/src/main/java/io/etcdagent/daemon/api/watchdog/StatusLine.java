@@ -4,6 +4,7 @@ import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RolloutView;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -33,8 +34,7 @@ public final class StatusLine {
         if (operation.isPresent()) {
             // Omit the health, which is a few seconds old and may predate the etcd shutdown.
             OperationView runningOperation = operation.get();
-            parts.add(runningOperation.kind().wireName() + " of " + runningOperation.memberName() + " "
-                    + runningOperation.memberId() + ": "
+            parts.add(runningOperation.kind().wireName() + " of " + runningOperation.memberName() + ": "
                     + runningOperation.phase().wireName() + ": " + runningOperation.message());
         } else {
             pendingWork.ifPresent(parts::add);
@@ -62,10 +62,11 @@ public final class StatusLine {
             case UNKNOWN -> "UNKNOWN";
             case UNAVAILABLE -> "UNAVAILABLE";
         };
-        boolean isNodeWorse = HealthReport.isNodeWorse(health.cluster(), health.node());
-        List<String> reasons =
-                isNodeWorse ? health.node().reasons() : health.cluster().reasons();
-        return reasons.stream()
+        boolean isNodeWorse =
+                health.node().stale() || health.verdict() != health.cluster().verdict();
+        return health.reasons().stream()
+                .filter(reason -> !reason.is(Reason.Impact.WARNING))
+                .map(Reason::message)
                 .findFirst()
                 .map(reason -> (isNodeWorse ? "member " : "") + verdict + ": " + truncate(reason, MAX_REASON_LENGTH))
                 .orElse(verdict);

@@ -27,18 +27,18 @@ final class DataRows extends Rows {
     Plan resolveCorruption() {
         return Plan.of(
                 RepairAction.FIX_MANUALLY,
-                Steps.etcdctl("Compare the members", state, "endpoint", "hashkv"),
-                Step.at(Place.OPERATOR_CHOOSES, "If one member differs from the majority", Control.STOP)
-                        .optional(),
+                Steps.etcdctl("To compare the members' hashes", state, "endpoint", "hashkv"),
+                Step.at(Place.OPERATOR_CHOOSES, "To stop a member that differs from the majority", Control.STOP)
+                        .asSequel(),
                 Steps.etcdctl("When the hashes of all running members match", state, "alarm", "disarm")
-                        .optional(),
+                        .asSequel(),
                 Steps.RECOVER
                         .withPurpose("Then, to replace the stopped member")
                         .on(Place.OPERATOR_CHOOSES)
-                        .optional(),
+                        .asSequel(),
                 Steps.previewRebuild(
                                 Place.OPERATOR_CHOOSES,
-                                "If there is no majority, stop all members except the one to keep. Then",
+                                "If there is no majority, stop all members except the one to keep. To rebuild from it",
                                 Optional.empty())
                         .optional());
     }
@@ -52,9 +52,12 @@ final class DataRows extends Rows {
             return needsReplacement()
                     ? Plan.of(
                             RepairAction.REMOVE,
-                            withConsent(removeWithEtcdctl(
-                                    "NOSPACE blocks the replacement while this member is listed. To remove it",
-                                    state.member().get())))
+                            withConsent(
+                                            removeWithEtcdctl(
+                                                    "To remove the member",
+                                                    state.member().get()),
+                                            "remove the member")
+                                    .afterSentence("NOSPACE blocks the replacement while this member is listed."))
                     : readLog();
         }
         return Plan.of(RepairAction.CLEAR_ALARM, onServingHost(Steps.CLEAR_ALARM))
@@ -81,12 +84,13 @@ final class DataRows extends Rows {
             return Plan.of(
                     RepairAction.CHOOSE_CLUSTER,
                     Step.manual(
-                                    "The former directory may have those writes. To go back to it, and lose any later ones, stop etcd on all hosts, undo the change, and start them")
+                                    "The former directory may have those writes. Going back to it loses any later ones. To do so, stop etcd on all hosts, undo the change, and start them")
                             .optional(),
                     accept.withPurpose("Once the cluster has the data that you want"));
         }
         if (canKeepUniqueWrites()) {
-            return keepLocalWritesOr(accept.withPurpose("To give them up and continue with the restored data instead"));
+            return keepLocalWritesOr(
+                    accept.withPurpose("To give up this member's writes instead, and continue with the restored data"));
         }
         if (state.uniqueWrites().level() == Level.CERTAIN
                 || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
@@ -115,7 +119,7 @@ final class DataRows extends Rows {
                 RepairAction.FIX_MANUALLY,
                 Step.manual(
                         "The quorum depends on a member whose data differs. Bring back the missing voters with their data"),
-                Step.here("If that data is lost, begin an outage", Control.STOP)
+                Step.here("If that data is lost, a rebuild needs an outage. To begin it", Control.STOP)
                         .on(hosts(byDivergence.getOrDefault(true, List.of())))
                         .onlyIf(Condition.QUORUM_LOST),
                 Steps.previewRebuild(
@@ -123,7 +127,7 @@ final class DataRows extends Rows {
                                         .getOrDefault(false, List.of())
                                         .get(0)
                                         .hostName()),
-                                "Then",
+                                "Then, to preview the rebuild",
                                 Optional.empty())
                         .onlyIf(Condition.QUORUM_LOST));
     }

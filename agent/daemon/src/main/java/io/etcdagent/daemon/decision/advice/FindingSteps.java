@@ -142,7 +142,16 @@ public final class FindingSteps {
                                 ? there(KubeadmPlanner.RENEW_CERTIFICATES)
                                 : fixFiles("Check the clocks, then renew the certificate"));
             case CERTIFICATE_NAMES -> List.of(fixFiles("Install a certificate that was issued for " + dialedHosts()));
-            case CERTIFICATE_AUTHORITY -> replaceCertificate();
+            case CERTIFICATE_AUTHORITY ->
+                List.of(
+                        there(
+                                "Install the cluster's CA file, and a certificate and key from that CA. To list the files",
+                                ControlAgent.CHECK_CONFIG),
+                        there(
+                                        "etcd loads a new CA file only when it starts. Afterward, to see whether it needs a restart",
+                                        Show.PROGRESS)
+                                .asSequel(),
+                        Step.manual(Thresholds.CA_ROTATION_GUIDE).optional());
             case CERTIFICATE_REJECTED -> addRejectedName().orElseGet(this::replaceCertificate);
             case CA_NOT_RELOADED -> restoreCa();
             case NOT_TLS, NOT_A_PEER_PORT ->
@@ -156,13 +165,7 @@ public final class FindingSteps {
             case UNREACHABLE, REFUSED -> openPort();
             case NO_RESPONSE -> List.of(there("TCP connects, but etcd does not answer. To read its log", Control.LOG));
             case ETCD_CANNOT_CONNECT -> restartIfCutOff(there("To read etcd's own error", Control.LOG));
-            case DISCONNECTED ->
-                List.of(
-                        Step.manual("Repair the network between the peer ports of " + names(finding.suspects(cluster))),
-                        there(
-                                        "To list the firewall rules and routes",
-                                        new Shell("nft list ruleset; iptables-save; ip route"))
-                                .optional());
+            case DISCONNECTED -> askOtherEnd();
             case CRASHING, CRASHED ->
                 List.of(there(
                         finding.lastExit() == ServiceResult.OOM_KILL
@@ -193,9 +196,19 @@ public final class FindingSteps {
                 Thresholds.freeFileDescriptors(cluster.find(finding.member()), supervisor).stream()
                         .map(this::there)
                         .toList();
-            case DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY ->
-                finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
+            case PREFLIGHT -> finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
         };
+    }
+
+    /** Refers to the hosts of a lost link. If the network were at fault, their probes would have found that. */
+    private List<Step> askOtherEnd() {
+        List<MemberId> others = finding.suspects(cluster).stream()
+                .filter(id -> !cluster.localId().equals(Optional.of(id)))
+                .toList();
+        return List.of(
+                at(others, Step.FIND_CAUSE),
+                there("If that shows no cause, etcd's log may. To read it", Control.LOG)
+                        .optional());
     }
 
     /** Advises a snapshot of each member and no replacement, because any of them may have the only complete data. */
@@ -207,7 +220,7 @@ public final class FindingSteps {
                 .map(id -> Step.here(
                                 "To save the data of " + names(List.of(id)),
                                 Call.of(Call.Kind.SNAPSHOT, "--from", id.hex(), "suspect-" + id.hex() + ".db"))
-                        .optional());
+                        .asSequel());
         return Stream.concat(Stream.of(compare), snapshots).toList();
     }
 
@@ -216,7 +229,8 @@ public final class FindingSteps {
         return cluster.find(finding.member()).filter(cluster::isServing).isPresent()
                 ? List.of(check)
                 : List.of(
-                        check, there("Once they are corrected", Operate.RESTART).optional());
+                        check,
+                        there("Once its cause is removed", Operate.RESTART).asSequel());
     }
 
     /**
@@ -235,7 +249,8 @@ public final class FindingSteps {
 
     private List<Step> replaceCertificate() {
         return List.of(
-                fixFiles("Install a certificate from the cluster's CA that includes the member's address"),
+                fixFiles(
+                        "Install a certificate from the cluster's CA that includes the member's address and allows clientAuth"),
                 Step.manual(Thresholds.CA_ROTATION_GUIDE).optional());
     }
 
@@ -260,7 +275,7 @@ public final class FindingSteps {
             steps = Optional.of(List.of(
                     fixFiles("Install a certificate with an allowed name, and each address that it connects from"),
                     at(List.of(other.member()), Step.here("To see which one is rejected", new SearchLog("rejected")))
-                            .optional()));
+                            .asSequel()));
         }
         return steps;
     }
@@ -295,7 +310,7 @@ public final class FindingSteps {
                                 Step.here(
                                         "To list the rules and listeners",
                                         new Shell("nft list ruleset; iptables-save; ss -ltn")))
-                        .optional());
+                        .asSequel());
     }
 
     /**

@@ -6,14 +6,17 @@ import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.gates.GatePreview;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
@@ -26,8 +29,8 @@ import java.util.stream.Stream;
 final class FirstStartRows extends Rows {
 
     private static final Step IF_NOT_NEW = Step.manual(
-                    "If it has run before or was restored, keep etcd stopped, and see " + Runbook.FIRST_START)
-            .optional();
+                    "If the cluster has run before or was restored, keep etcd stopped, and see " + Runbook.FIRST_START)
+            .asSequel();
 
     FirstStartRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -50,7 +53,13 @@ final class FirstStartRows extends Rows {
         if (hasRemedy(Urgency.BEFORE_RETRY)) {
             return Plan.of(RepairAction.FIX_MANUALLY);
         }
-        Step check = Step.here("Check that the peers run, and their URLs, ports and certificates", Control.SETTINGS);
+        List<Member> silent = otherVoters().stream()
+                .filter(voter -> target.liveness(voter) == Liveness.UNKNOWN)
+                .toList();
+        Step check = silent.isEmpty()
+                ? Step.here("Check that the peers run, and their URLs, ports and certificates", Control.SETTINGS)
+                : Step.manual("Start etcd on " + Place.joinNames(hosts(silent)) + ", and allow " + describePorts()
+                        + " in the firewalls of all hosts");
         return state.firstStart() == FirstStart.CONFIRMED
                 ? Plan.of(RepairAction.FIX_MANUALLY, check)
                 : ifClusterIsNew(check);

@@ -49,8 +49,7 @@ final class HostRows extends Rows {
         if (next.obstacle().filter(gate -> gate.is(GateId.PREFLIGHT)).isPresent()) {
             // That gate only repeats the diagnosis.
             return fixHost()
-                    .or(Step.here("After that, to see the next step", Show.PROGRESS)
-                            .optional());
+                    .or(Step.here("Then ask for the next step", Show.PROGRESS).asSequel());
         }
         boolean mayBeElsewhere = next.action() == RepairAction.RECOVER
                 && state.data() == Data.ABSENT

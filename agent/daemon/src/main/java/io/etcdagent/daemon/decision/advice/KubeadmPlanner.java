@@ -110,9 +110,9 @@ final class KubeadmPlanner {
                 subState.equals(StaticPod.NO_KUBELET)
                         ? step.withActions(List.of(new Shell("systemctl start kubelet")))
                                 .afterSentence("The kubelet is not running.")
-                        : step.beforeClause("restart the kubelet and the API server"),
+                        : step.withPurpose(step.purpose() + " (this restarts the kubelet and the API server)"),
                 Step.here("If etcd does not start, read the kubelet's log", Control.STATUS)
-                        .optional());
+                        .asSequel());
     }
 
     /** Returns whether a step gives this host a new member. A dry run does not, and kubeadm's procedure has none. */
@@ -166,7 +166,7 @@ final class KubeadmPlanner {
                         moveAside(data, data + ".removed-" + TIMESTAMP),
                         new Shell("systemctl start kubelet"))));
         state.member()
-                .ifPresent(member -> steps.add(Steps.remove("Then", member.id())
+                .ifPresent(member -> steps.add(Steps.remove("Then, to remove the old member", member.id())
                         .on(state.target().servingVoters().stream()
                                 .filter(voter -> !voter.equals(member))
                                 .map(Member::hostName)
@@ -178,9 +178,9 @@ final class KubeadmPlanner {
                 new Shell("kubeadm join phase etcd-join --control-plane --node-name "
                         + ShellWords.quote(config.settings().name().value()) + " --apiserver-advertise-address "
                         + ShellWords.quote(UrlHost.of(config.peerUrls().get(0)).replaceAll("[\\[\\]]", "")))));
-        steps.replaceAll(part -> part.onlyIf(step.condition()));
+        steps.subList(1, steps.size()).replaceAll(part -> step.condition() == null ? part : part.asSequel());
         steps.add(Step.manual("Before Kubernetes 1.33, or if that fails, see " + Runbook.KUBEADM_REPLACEMENT)
-                .optional());
+                .asSequel());
         linkedGuides.add(Runbook.KUBEADM_REPLACEMENT);
         return steps;
     }

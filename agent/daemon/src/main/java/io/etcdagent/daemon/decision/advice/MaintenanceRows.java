@@ -38,7 +38,7 @@ final class MaintenanceRows extends Rows {
         }
         Plan plan = Plan.of(
                 RepairAction.DIAGNOSE,
-                Step.FIND_CAUSE.withPurpose("To see how to end the maintenance").on(record.host()));
+                Step.FIND_CAUSE.withPurpose(describePurpose(record)).on(record.host()));
         if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
                 .isPresent()) {
             return plan;
@@ -56,6 +56,13 @@ final class MaintenanceRows extends Rows {
         }
         return (state.disruption().isPresent() || state.intent() != Intent.NONE)
                 && (!state.needsNewData() || (awaitsReboot() && state.data() == Data.ABSENT));
+    }
+
+    private static String describePurpose(Disruption record) {
+        if (record.kind() == OperationKind.REBOOT_LOCK) {
+            return "Wait for the reboot. If the member does not return";
+        }
+        return record.isKeepingMemberDown() ? "To see how to end the maintenance" : "To follow it";
     }
 
     private boolean awaitsReboot() {

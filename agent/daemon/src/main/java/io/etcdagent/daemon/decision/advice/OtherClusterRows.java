@@ -9,6 +9,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
@@ -43,7 +44,8 @@ final class OtherClusterRows extends Rows {
                     .findFirst();
             boolean ready = gates.joinOfOtherHost(replaced).isEmpty();
             Step keep = (ready ? Steps.join(serving) : Step.here("", Control.STOP))
-                    .withPurpose("To keep the cluster of " + Member.labels(serving) + " and lose the other's writes");
+                    .withPurpose("To keep the cluster of " + Place.joinNames(hosts(serving))
+                            + " and lose the other's writes");
             steps.add(target.clusterMismatch().isPresent() ? keep : keep.on(otherHosts));
         }
         for (OtherCluster other : target.distinctOtherClusters()) {

@@ -72,7 +72,7 @@ final class PeerRows extends Rows {
         }
         return findCause(List.of(member))
                 .map(this::fix)
-                .orElseGet(() -> askHosts("To finish the join of " + member.label(), List.of(member)))
+                .orElseGet(() -> askHosts("To finish its join", List.of(member)))
                 .or(remove("If its host is lost or was never set up", member, Condition.HOST_LOST));
     }
 
@@ -144,7 +144,8 @@ final class PeerRows extends Rows {
         }
         return Plan.of(
                 RepairAction.DIAGNOSE,
-                Step.manual("Check that address in the setting ETCD_INITIAL_CLUSTER, its host and the firewalls"),
+                Step.manual(
+                        "Check that address in ETCD_INITIAL_CLUSTER, and that the firewalls allow " + describePorts()),
                 Step.FIND_CAUSE.on(hosts(members)).optional());
     }
 

@@ -34,7 +34,7 @@ import java.util.stream.Stream;
  */
 final class PeerUrlPlanner {
 
-    private static final String UPDATE = "If the configured peer URL is right, update the member list";
+    private static final String UPDATE = "Make sure that the configured peer URL is right. To update the member list";
 
     private final Assessment state;
     private final GatePreview gates;

@@ -47,7 +47,7 @@ final class QuorumRows extends Rows {
                         bringBack(target.missingInitialPeers()),
                         Steps.join(List.of()).optional());
         if (state.host().rebuildSource().isPresent()) {
-            return plan.or(rebuild("If no member is left"));
+            return plan.or(rebuild("Rebuild only if no member is left"));
         }
         return state.data() == Data.SUSPECT
                 ? plan
@@ -80,11 +80,11 @@ final class QuorumRows extends Rows {
                     .or(
                             target.outage().compareTo(RepairPlanner.MIN_OUTAGE) < 0
                                     ? List.of()
-                                    : rebuild("Only if a majority of the members is permanently lost"));
+                                    : rebuild("Rebuild only if a majority of the members is permanently lost"));
         }
         return (state.data() == Data.OTHER_CLUSTER || state.data() == Data.ROLLED_BACK)
                         && state.process() == ProcessState.DOWN
-                ? plan.or(startUnit("Instead, if all members were restored from the same snapshot")
+                ? plan.or(startUnit("Only if all members were restored from the same snapshot")
                         .on(Place.EVERY_HOST)
                         .optional())
                 : plan;
@@ -110,7 +110,7 @@ final class QuorumRows extends Rows {
             return readLog();
         }
         return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To see what etcd is waiting for", Control.LOG))
-                .or(rebuild("Only if it waits for a member that is permanently lost"));
+                .or(rebuild("Rebuild only if it waits for a member that is permanently lost"));
     }
 
     /** Returns whether the local etcd runs during a long outage, and has had the time to start. */
@@ -152,7 +152,7 @@ final class QuorumRows extends Rows {
                 : Plan.of(
                         RepairAction.DIAGNOSE,
                         first,
-                        Step.FIND_CAUSE.on(hosts(silent)).optional());
+                        Step.FIND_CAUSE.on(hosts(silent)).asSequel());
     }
 
     private Step bringBack(List<String> hosts) {
@@ -165,7 +165,8 @@ final class QuorumRows extends Rows {
                         + hosts.stream()
                                 .map(NextStep::sanitizeName)
                                 .collect(Collectors.joining(needsAll ? " and " : " or "))
-                        + ", which loses nothing. If etcd runs there, repair the network");
+                        + ", which loses nothing. If etcd runs there, check the network and the firewalls for "
+                        + describePorts());
     }
 
     /**
@@ -189,7 +190,7 @@ final class QuorumRows extends Rows {
         List<Step> steps = new ArrayList<>();
         latest.ifPresent(member -> steps.add(Steps.previewRebuild(
                 Place.wholeClusterOr(member.hostName()),
-                condition + ". To rebuild from the latest data",
+                condition + ". To preview a rebuild from the latest data",
                 Optional.empty())));
         // That comparison covers neither a backup nor a local member that does not respond.
         state.host()
@@ -214,7 +215,7 @@ final class QuorumRows extends Rows {
                         && target.status(voter.id()).isEmpty())
                 .forEach(voter -> steps.add(Steps.previewRebuild(
                         Place.wholeClusterOr(voter.hostName()),
-                        "Before that, to see whether another host has a higher revision",
+                        "Another host may have a higher revision. To check that first",
                         Optional.empty())));
 
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
@@ -227,7 +228,9 @@ final class QuorumRows extends Rows {
                     .toList();
             steps.add(
                     0,
-                    Step.here("Only if the running members cannot form a quorum", Control.STOP)
+                    Step.here(
+                                    "If the running members cannot form a quorum, a rebuild must stop them. To do that",
+                                    Control.STOP)
                             .on(hosts(running)));
         }
         return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
@@ -245,7 +248,7 @@ final class QuorumRows extends Rows {
         }
         return state.host().rebuildSource().stream()
                 .map(source -> previewRebuild(
-                                Place.HERE, "Only if the running members cannot form a quorum. To", source)
+                                Place.HERE, "Rebuild only if the running members cannot form a quorum. To", source)
                         .onlyIf(Condition.QUORUM_LOST))
                 .toList();
     }
@@ -253,9 +256,9 @@ final class QuorumRows extends Rows {
     private static Step previewRebuild(Place place, String introduction, RebuildSource source) {
         return Steps.previewRebuild(
                 place,
-                introduction + " rebuild from "
-                        + (source.backup().isPresent() ? "a backup at" : "the surviving data, which here has")
-                        + " revision " + source.revision(),
+                introduction + " preview a rebuild from "
+                        + (source.backup().isPresent() ? "a backup" : "the surviving data") + " (revision "
+                        + source.revision() + " on this host)",
                 source.backup());
     }
 }

@@ -17,6 +17,8 @@ import java.util.List;
 /** Plans for a host that needs a new member. */
 final class ReplacementRows extends Rows {
 
+    private static final String REPLACE = "replace the member";
+
     ReplacementRows(Assessment state, GatePreview gates) {
         super(state, gates);
     }
@@ -31,7 +33,8 @@ final class ReplacementRows extends Rows {
                     state.peerUrlChange()
                             .map(change -> PeerUrlPlanner.updateMemberList(state, change))
                             .orElseGet(() -> Step.here(
-                                    "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match", Show.MEMBERS)));
+                                    "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match the member list",
+                                    Show.MEMBERS)));
         }
         return chooseReplacement().unlessRefusedBy(needsJoin() ? gates.join() : gates.recover());
     }
@@ -45,12 +48,13 @@ final class ReplacementRows extends Rows {
             return Plan.of(RepairAction.JOIN, join.optional());
         }
         Plan plan = needsJoin()
-                ? Plan.of(RepairAction.JOIN, withConsent(join))
+                ? Plan.of(RepairAction.JOIN, withConsent(join, "join the cluster"))
                 : Plan.of(
-                        RepairAction.RECOVER, withConsent(isSuspectOnly() ? Steps.RECOVER.asDryRun() : Steps.RECOVER));
+                        RepairAction.RECOVER,
+                        withConsent(isSuspectOnly() ? Steps.RECOVER.asDryRun() : Steps.RECOVER, REPLACE));
         // Unlike a removal or a successor, a rollback of the others that no agent has noticed was nobody's decision.
         if (canKeepUniqueWrites() && state.membership() == Membership.LISTED && !needsJoin()) {
-            return keepLocalWritesOr(withConsent(Steps.RECOVER));
+            return keepLocalWritesOr(withConsent(Steps.RECOVER, REPLACE));
         }
         // Reinstalled hosts bootstrap an empty cluster, which looks like a successor.
         if (state.uniqueWrites().level() == Level.CERTAIN
@@ -96,12 +100,9 @@ final class ReplacementRows extends Rows {
         Step step = gates.stop().isEmpty()
                 ? Steps.STOP_AND_RECOVER
                 : Steps.RECOVER.withActions(List.of(Control.STOP, Operate.RECOVER));
-        Plan plan = Plan.of(
+        return Plan.of(
                         RepairAction.STOP,
-                        state.member().filter(target::isDiverged).isPresent() ? withConsent(step) : step)
+                        state.member().filter(target::isDiverged).isPresent() ? withConsent(step, REPLACE) : step)
                 .unlessRefusedBy(gates.recoverAfterStop());
-        return state.data() == Data.ROLLED_BACK
-                ? plan.or(Steps.ACCEPT_ROLLBACK.withPurpose("If the restore was intended"))
-                : plan;
     }
 }

@@ -28,6 +28,7 @@ import java.net.URI;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * The conditions and plans of some rows of the {@link RepairPlanner}. This class has what several groups of rows share.
@@ -123,12 +124,11 @@ abstract class Rows {
 
     List<Step> keepLocalWrites() {
         return List.of(
-                Step.here("To keep this member's writes, and lose the cluster's later ones", Control.STOP)
+                Step.here("To keep this member's writes and lose the cluster's later ones", Control.STOP)
                         .on(hosts(target.servingVoters()))
                         .optional(),
-                Steps.previewRebuild(
-                                Place.HERE, "Once those members are stopped, rebuild from this one", Optional.empty())
-                        .optional());
+                Steps.previewRebuild(Place.HERE, "To rebuild from this member once those are stopped", Optional.empty())
+                        .asSequel());
     }
 
     boolean needsReplacement() {
@@ -145,15 +145,16 @@ abstract class Rows {
                 || state.membership() == Membership.NONE;
     }
 
-    Step withConsent(Step step) {
+    /** Says what a step gives up, if anything. The action is its purpose as a verb, such as "join the cluster". */
+    Step withConsent(Step step, String action) {
         if (state.uniqueWrites().level() != Level.NONE) {
-            String verb = state.uniqueWrites().level() == Level.CERTAIN ? "has" : "may have";
-            return step.afterSentence("This host " + verb + " writes that the cluster lacks.")
+            String writes = state.uniqueWrites().level() == Level.CERTAIN ? "the writes" : "any writes";
+            return step.withPurpose("To give up " + writes + " that only this host has, and " + action)
                     .onlyIf(Condition.LOSS_ACCEPTED);
         }
         return state.needsNewData()
                 ? step
-                : step.withPurpose("Only if this member cannot be repaired, replace it")
+                : step.withPurpose("To " + action + ", but only if nothing else repairs it")
                         .onlyIf(Condition.LOSS_ACCEPTED);
     }
 
@@ -198,6 +199,21 @@ abstract class Rows {
 
     List<Member> otherVoters() {
         return state.otherMembers().stream().filter(member -> !member.learner()).toList();
+    }
+
+    /** Names the ports of the members, which their hosts must be able to reach. */
+    String describePorts() {
+        List<String> ports = state.otherMembers().stream()
+                .flatMap(member -> Stream.concat(member.clientUrls().stream(), member.peerUrls().stream()))
+                .map(UrlHost::port)
+                .filter(port -> port > 0)
+                .distinct()
+                .sorted()
+                .map(String::valueOf)
+                .toList();
+        return ports.isEmpty()
+                ? "etcd's ports"
+                : (ports.size() == 1 ? "TCP port " : "TCP ports ") + Place.joinWords(ports);
     }
 
     int quorumSize() {

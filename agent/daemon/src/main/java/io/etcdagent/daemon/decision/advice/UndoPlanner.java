@@ -159,7 +159,7 @@ final class UndoPlanner {
     }
 
     private Plan undoOr(Plan otherwise) {
-        Optional<Step> apply = applyStep();
+        Optional<Step> apply = applyStep(change.action() == RepairAction.START ? "Now" : "Then");
         if (change.action() == RepairAction.START && apply.isPresent()) {
             return Plan.of(
                     RepairAction.FIX_MANUALLY,
@@ -169,19 +169,19 @@ final class UndoPlanner {
         Optional<Step> start = otherwise.steps().stream()
                 .filter(step -> otherwise.action() == RepairAction.START && step.condition() == null)
                 .filter(step -> retryRemedy().isPresent())
-                .map(step -> otherwise.steps().size() == 1 ? step.withPurpose("Then") : step.afterClause("Then"))
+                .map(step -> otherwise.steps().size() == 1 ? step.withPurpose("Then start the member") : step)
                 .findFirst();
         // The alternative to that start is the only safe step for a restored host.
         List<Step> insteadOfStart = otherwise.steps().stream()
                 .filter(step -> start.isPresent() && step.condition() != null)
                 .toList();
-        Plan plan = undo(start.or(() -> apply.map(Step::optional))).or(insteadOfStart);
+        Plan plan = undo(start.or(() -> apply.map(Step::asSequel))).or(insteadOfStart);
         if (change.movesData()) {
             String move = "If the data was meant to move, move it there while etcd is stopped";
             return otherwise.action() == RepairAction.RECOVER
                     ? plan.or(Steps.RECOVER
                             .asDryRun()
-                            .withPurpose(move + ", or copy it from the other members")
+                            .withPurpose(move + ". To copy it from the other members instead")
                             .optional())
                     : plan.or(Step.manual(move).optional()).or(lastResort(otherwise));
         }
@@ -230,10 +230,14 @@ final class UndoPlanner {
             return List.of();
         }
         Step first = (fix.get(0).is(Control.LOG) ? fix.get(0).withPurpose("Read etcd's log") : fix.get(0))
-                .afterClause("If that does not help, or was intended");
+                .afterSentence("The change may also be intended, or unrelated.");
         // The first step may only inspect what the second one corrects. Another look at the log adds nothing.
-        return Stream.concat(Stream.of(first), fix.stream().skip(1).filter(step -> !step.is(Control.LOG)))
-                .map(Step::optional)
+        return Stream.concat(
+                        Stream.of(first.optional()),
+                        fix.stream()
+                                .skip(1)
+                                .filter(step -> !step.is(Control.LOG))
+                                .map(step -> step.condition() == null ? step.asSequel() : step))
                 .toList();
     }
 
@@ -242,7 +246,12 @@ final class UndoPlanner {
         // A move of the data can be undone by itself. Other changes beside a late one may be repairs.
         boolean partial = change.movesData()
                 && (!canRestoreManifest() || (change.detail() == Suspicion.POSSIBLE_REPAIR && items.size() > 1));
-        String purpose = partial ? "Undo the change of the data's location" : "Undo that change" + describeUndo(items);
+        String purpose = partial
+                ? "Undo the change of the data's location"
+                : change.clues()
+                        .undo()
+                        .map("To undo that change, "::concat)
+                        .orElse("Undo that change" + describeUndo(items));
         NextStart.Pod pod = changedPod().orElse(null);
         if (pod != null) {
             // The kubelet applies a manifest at once, so undoing the change is a restart.
@@ -263,23 +272,25 @@ final class UndoPlanner {
     }
 
     /** Returns the step with which etcd picks up the former settings, if it needs one. */
-    private Optional<Step> applyStep() {
+    private Optional<Step> applyStep(String when) {
 
         if (isDown()) {
             // Its own gates judge the start, once the change is undone.
             return Optional.of(
-                    state.intent().admits(OperationKind.START) ? Steps.START.withPurpose("Then") : Steps.AWAIT_AGENT);
+                    state.intent().admits(OperationKind.START)
+                            ? Steps.START.withPurpose(when + " start the member")
+                            : Steps.AWAIT_AGENT);
         }
         if (change.clues().items().stream().allMatch(ConfigItem::isReloaded)) {
             return Optional.empty();
         }
         if (gates.stop().isEmpty()) {
-            return Optional.of(Step.here("Then", Operate.RESTART));
+            return Optional.of(Step.here(when + " restart the member", Operate.RESTART));
         }
         return Optional.of(
                 canRestartWithoutGates()
-                        ? Step.here("Then, while no other member is restarting", Control.RESTART)
-                        : Step.here("Then, to see what still stands in the way of a restart", Show.GATES));
+                        ? Step.here(when + " restart etcd, while no other member is restarting", Control.RESTART)
+                        : Step.here(when + " see what still stands in the way of a restart", Show.GATES));
     }
 
     private boolean isDown() {

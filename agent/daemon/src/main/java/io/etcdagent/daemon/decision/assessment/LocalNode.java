@@ -2,13 +2,14 @@ package io.etcdagent.daemon.decision.assessment;
 
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 
 /** The identity of this node: its cluster, its member and its host. */
 public record LocalNode(ClusterId cluster, MemberId member, String memberName, String host) {
 
     public String label() {
-        return memberName + " (" + member.hex() + ")";
+        return Member.label(memberName, member);
     }
 
     /** Appends this host to the name of a requester, because a user ID alone is ambiguous across the cluster. */

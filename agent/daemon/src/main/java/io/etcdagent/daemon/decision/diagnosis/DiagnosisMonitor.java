@@ -130,12 +130,8 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                 .filter(found -> observation.cluster().quorum() == Quorum.SERVING);
     }
 
-    /** Like {@link #findCurrent}, but with or without a quorum, and only the cause. */
-    public Optional<Finding> findCause(HealthObservation observation, Intent intent) {
-        return findLatest(observation, intent).flatMap(FindingExchange::toFinding);
-    }
-
-    private Optional<Recommendation> findLatest(HealthObservation observation, Intent intent) {
+    /** Like {@link #findCurrent}, but with or without a quorum. Its plan must not be shown. */
+    public Optional<Recommendation> findLatest(HealthObservation observation, Intent intent) {
         Result result = latestResult;
         if (result == null) {
             return Optional.empty();
@@ -220,7 +216,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
      * so do the failed starts that the agent repeats itself.
      */
     private static List<Object> summarize(UnitState unit, Intent intent) {
-        return unit.isInRestartLoop() || (intent == Intent.KEEP_RUNNING && unit.isDown())
+        return unit.isInRestartLoop() || unit.isAbortingRetry() || (intent == Intent.KEEP_RUNNING && unit.isDown())
                 ? List.of()
                 : List.of(unit.activeState(), unit.subState(), unit.result(), unit.invocationId());
     }

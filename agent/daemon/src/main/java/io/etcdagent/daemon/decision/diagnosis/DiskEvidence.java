@@ -43,6 +43,7 @@ import java.util.regex.Pattern;
  * @param removed whether the database file records the removal of its own member; read only while etcd is down
  * @param corruptAlarm whether the database file records an active CORRUPT alarm; read only while etcd is down
  * @param blank whether the files are missing, or provably end before the first election
+ * @param wrongOwner which file etcd's user cannot write because it is another user's, as a sentence without its period
  */
 record DiskEvidence(
         Path directory,
@@ -59,7 +60,8 @@ record DiskEvidence(
         LocalData data,
         boolean removed,
         boolean corruptAlarm,
-        boolean blank) {
+        boolean blank,
+        Optional<String> wrongOwner) {
 
     enum DirectoryState {
         MISSING,

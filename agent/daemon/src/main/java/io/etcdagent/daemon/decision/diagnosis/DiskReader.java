@@ -12,6 +12,7 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.ShellWords;
@@ -29,6 +30,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -119,7 +121,31 @@ public final class DiskReader {
                                 .filter(owner -> isRemoved(owner, databaseFile))
                                 .isPresent(),
                 etcdDown && hasCorruptAlarm(databaseFile),
-                snapshotIndex.isEmpty() && DataContents.isBlank(directory, walDirectory));
+                snapshotIndex.isEmpty() && DataContents.isBlank(directory, walDirectory),
+                Stream.concat(
+                                Stream.of(
+                                        directory,
+                                        directory.resolve("member"),
+                                        walDirectory,
+                                        MemberFiles.snapDirectory(directory),
+                                        databaseFile),
+                                segments.stream().map(walDirectory::resolve))
+                        .flatMap(file -> describeWrongOwner(file).stream())
+                        .findFirst());
+    }
+
+    /** Compares a file's owner with the agent's user, which is etcd's unless it is root. */
+    private static Optional<String> describeWrongOwner(Path file) {
+        try {
+            String owner = CurrentUser.isRoot() || !Files.exists(file) || Files.isWritable(file)
+                    ? null
+                    : Files.getOwner(file).getName();
+            return Optional.ofNullable(owner)
+                    .filter(CurrentUser::differsFrom)
+                    .map(name -> "The owner of " + file + " is " + name + ", and not etcd's user");
+        } catch (IOException e) {
+            return Optional.empty();
+        }
     }
 
     /**

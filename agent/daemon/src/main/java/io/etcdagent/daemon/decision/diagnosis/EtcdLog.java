@@ -3,6 +3,7 @@ package io.etcdagent.daemon.decision.diagnosis;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.OsError;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.StartFailure;
 import java.util.List;
 import java.util.Optional;
@@ -35,6 +36,9 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure start
     /** The message that systemd logs when it restarts a unit automatically (src/core/service.c). */
     private static final Pattern AUTO_RESTART = Pattern.compile(
             "\\S+\\.service: (?:Scheduled restart job, |Service hold-off time over, scheduling restart)");
+
+    /** What systemd logs when a unit has failed (src/core/unit.c). */
+    private static final Pattern FAILED = Pattern.compile("^\\S+\\.service: Failed with result '([a-z-]+)'");
 
     /** The number of lines in the log's tail, enough to include the error that precedes etcd's usage text. */
     private static final int MAX_TAIL_LINES = 20;
@@ -91,6 +95,13 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure start
         return currentInvocation.exitLine().isEmpty()
                 && (currentInvocation.stage().compareTo(previousInvocation.stage()) <= 0
                         || previousInvocation.stage() == InvocationLog.Stage.UNKNOWN);
+    }
+
+    Optional<ServiceResult> previousResult() {
+        return previous.stream()
+                .flatMap(line -> FAILED.matcher(line.text()).results())
+                .map(match -> ServiceResult.parse(match.group(1)))
+                .reduce((first, last) -> last);
     }
 
     static boolean isStackTrace(LogLine line) {

@@ -62,6 +62,9 @@ record Evidence(
     /** How long a member may take to catch up after its start before it is considered stalled. */
     private static final Duration CATCH_UP_TIMEOUT = Duration.ofMinutes(1);
 
+    /** The same, after a start that has timed out. */
+    private static final Duration RETRY_TIMEOUT = Duration.ofSeconds(10);
+
     /** A three-valued predicate on the evidence. */
     @FunctionalInterface
     interface Condition {
@@ -183,6 +186,9 @@ record Evidence(
                         "{unitError}",
                         log.startFailure().command().map(": "::concat).orElse(OsError.toSuffix(unitError())))
                 .replace("{error}", OsError.toSuffix(ExitEvidence.osError(this)))
+                .replace(
+                        "{owner}",
+                        disk.flatMap(DiskEvidence::wrongOwner).map(". "::concat).orElse(""))
                 .replace("{data}", ShellWords.quote(dataDirectory()));
     }
 
@@ -368,7 +374,8 @@ record Evidence(
                 || unit.since().isEmpty()) {
             return ConditionResult.unknown("The member is not known to be running.");
         }
-        boolean overdue = unit.since().get().plus(CATCH_UP_TIMEOUT).isBefore(observation.observedAt());
+        Duration allowed = lastResult(unit) == ServiceResult.TIMEOUT ? RETRY_TIMEOUT : CATCH_UP_TIMEOUT;
+        boolean overdue = unit.since().get().plus(allowed).isBefore(observation.observedAt());
         boolean behind = cluster()
                 .status(member.id())
                 .map(status -> !status.leader().isNone())
@@ -497,10 +504,17 @@ record Evidence(
 
     ConditionResult unitKilled() {
         return evaluateUnit(state -> !state.isActive()
-                && (state.result() == ServiceResult.OOM_KILL
+                && (lastResult(state) == ServiceResult.OOM_KILL
                         || (state.isKilledBySignal()
                                 && (state.exitStatus() == 9
                                         || OsError.fromExit(state).isPresent()))));
+    }
+
+    /** Returns how etcd last ended. systemd resets the result at each start, so during one, only its journal has that. */
+    private ServiceResult lastResult(UnitState state) {
+        return state.isInRestartLoop() && state.isAwaitingReadiness() && log.isPreviousRelevant()
+                ? log.previousResult().orElse(state.result())
+                : state.result();
     }
 
     /** Returns the reason that systemd gives for the unit being down. */
@@ -510,7 +524,7 @@ record Evidence(
 
     /** Met if the unit is down with the given systemd {@code Result}. */
     static Condition unitResult(ServiceResult result) {
-        return evidence -> evidence.evaluateUnit(state -> !state.isActive() && state.result() == result);
+        return evidence -> evidence.evaluateUnit(state -> !state.isActive() && evidence.lastResult(state) == result);
     }
 
     /** Met if reading the unit's state failed with one of the given kinds of error. */

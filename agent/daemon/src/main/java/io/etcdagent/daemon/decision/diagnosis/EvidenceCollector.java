@@ -13,7 +13,6 @@ import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -66,14 +65,9 @@ public final class EvidenceCollector {
     }
 
     /**
-     * Diagnoses the member. Blocks for a few calls of journalctl and systemctl. If the member is
+     * Assesses the member. Blocks for a few calls of journalctl and systemctl. If the member is
      * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
      */
-    public DiagnosisReport diagnose(HealthObservation observation, Context context) {
-        return FailureMatcher.of(collect(observation, context));
-    }
-
-    /** Returns the assessment on which {@link #diagnose} is based. */
     public Assessment assess(HealthObservation observation, Context context) {
         return FailureMatcher.assess(collect(observation, context), true);
     }
@@ -114,7 +108,7 @@ public final class EvidenceCollector {
         EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
         InvocationLog invocation = log.relevantInvocation();
         Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
-                ? findChangeAfterExit(invocation, observation.unit().flatMap(UnitState::since), member, skippedChecks)
+                ? findChangeAfterExit(invocation, observation.unit().orElseThrow(), member, skippedChecks)
                 : Optional.empty();
         boolean checkDatabase = mayBeDatabaseCrash(invocation);
         // That there is no data says nothing about a member that may keep it elsewhere.
@@ -139,15 +133,11 @@ public final class EvidenceCollector {
     /**
      * Returns the latest change to the settings, binary or data after etcd exited. Such a change may have fixed the
      * failure.
-     *
-     * @param downSince when the unit entered its current state, truncated to seconds
      */
     private Optional<FileChange> findChangeAfterExit(
-            InvocationLog invocation,
-            Optional<Instant> downSince,
-            Optional<LocalMember> member,
-            List<String> skippedChecks) {
-        Optional<Instant> exitedAt = downSince.map(since -> since.plusSeconds(1));
+            InvocationLog invocation, UnitState state, Optional<LocalMember> member, List<String> skippedChecks) {
+        // The time of the state is truncated to seconds.
+        Optional<Instant> exitedAt = state.since().map(since -> since.plusSeconds(1));
         Optional<Instant> failedAt =
                 invocation.exitLine().flatMap(InvocationLog::parseTimestamp).or(() -> exitedAt);
         List<Path> settingsFiles =
@@ -158,10 +148,12 @@ public final class EvidenceCollector {
             skippedChecks.add("Cannot determine whether etcd's settings have changed: " + e.getMessage());
         }
         member.flatMap(LocalMember::logFile).ifPresent(settingsFiles::remove);
-        // etcd writes to its data files until the process exits, so compare them with the exit time.
+        // etcd writes to its data files until the process exits, so compare them with the exit time. In a restart loop,
+        // the next attempt may have changed them since the state was read.
         return findChangeAfter(failedAt, settingsFiles)
                 .or(() -> findChangeAfter(
-                        exitedAt, member.map(DiskReader::dataFiles).orElse(List.of())));
+                        exitedAt.filter(time -> !state.isAutoRestarting()),
+                        member.map(DiskReader::dataFiles).orElse(List.of())));
     }
 
     private static Optional<FileChange> findChangeAfter(Optional<Instant> cutoff, List<Path> files) {

@@ -18,6 +18,7 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
 import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.diagnosis.Failure.Severity;
+import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -27,6 +28,7 @@ import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
@@ -136,6 +138,9 @@ final class FailureCatalog {
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult(ServiceResult.TIMEOUT))
+                    .unless(Evidence::stalled)
+                    .nextStep(FailureCatalog::raiseStartTimeout)
+                    .thenRetry()
                     .describe("{member} is down because its start timed out (TimeoutStartSec=).")
                     .explain(
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
@@ -284,7 +289,7 @@ final class FailureCatalog {
                     .logPatterns("directory .*does(?:n't| not) have (?:the )?expected permission.*refus")
                     .provenBy(Evidence::notServing, DiskEvidence::directoryUnreadable)
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
-                    .describe("etcd on {member} cannot read or write {data}{error}.")
+                    .describe("etcd on {member} cannot read or write {data}{error}{owner}.")
                     .explain(
                             "The mount, the file owner, the file mode, SELinux or AppArmor can deny access. Files that root has copied often have the wrong owner.")
                     .nextStep(evidence -> relieveHostOr(evidence, correctOwner(evidence)))
@@ -486,10 +491,10 @@ final class FailureCatalog {
             failure(DiagnosisId.MEMBER_STALLED, BLOCKING)
                     .kind(SYMPTOM)
                     .provenBy(Evidence::stalled, Evidence::quorumWithoutMember)
-                    .describe("{member} is running but is not keeping up with the cluster.")
+                    .describe("{member} runs, but does not follow the leader.")
                     .explain(
                             "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
-                    .nextStep("Check etcd's log, and wait if the member is making progress", Control.LOG)
+                    .nextStep("Wait if etcd's log shows that the member is catching up", Control.LOG)
                     .thenRetry()
                     .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
             failure(DiagnosisId.NO_QUORUM, BLOCKING)
@@ -712,6 +717,22 @@ final class FailureCatalog {
         return List.of(Step.here(fix, Control.SETTINGS));
     }
 
+    /** Returns no step if etcd has only waited for a quorum, or has another fault. */
+    private static List<Step> raiseStartTimeout(Evidence evidence) {
+        InvocationLog.Stage stage = evidence.invocationLog().stage();
+        boolean loading = stage == InvocationLog.Stage.CONFIGURING || stage == InvocationLog.Stage.LOADING_DATA;
+        boolean repeats = evidence.quorumWithoutMember().isMet()
+                && evidence.observation()
+                        .unit()
+                        .filter(UnitState::isInRestartLoop)
+                        .isPresent();
+        return (loading || repeats) && evidence.cluster().localFault().isEmpty()
+                ? List.of(Step.here(
+                        "Raise TimeoutStartSec= in " + evidence.node().unitName() + ", and reload the unit",
+                        PendingRestart.RELOAD_UNITS))
+                : List.of();
+    }
+
     private static List<Step> findSignalSource(Evidence evidence) {
         return List.of(
                 evidence.unitError().isPresent()
@@ -733,7 +754,7 @@ final class FailureCatalog {
             case READ_ONLY ->
                 List.of(
                         Step.here(
-                                "Unless disk errors have made it read-only, make it writable. To check",
+                                "Make the file system writable, unless it has disk errors. To check",
                                 new Shell(directory
                                                 .map(path -> "findmnt -T " + path)
                                                 .orElse("findmnt -O ro") + "; dmesg -T | tail")),
@@ -765,11 +786,11 @@ final class FailureCatalog {
         Shell chown = new Shell("(cd -P " + data + " && test \"$PWD\" = " + data
                 + " && chown -hRP \"$(systemctl show -P User " + unit + ")\" .)");
         return List.of(
-                Step.here(
-                        "Compare the owner with the unit's user",
-                        new Shell("ls -lnR " + data + " | head -30; systemctl show -p User " + unit)),
-                Step.here("If they differ, return the files to that user (refuses a path with a symbolic link)", chown)
-                        .optional());
+                evidence.disk().flatMap(DiskEvidence::wrongOwner).isPresent()
+                        ? Step.here("Make etcd's user the owner", chown)
+                        : Step.here(
+                                "Give etcd's user permission to read and write its data. To see the modes",
+                                new Shell("namei -l " + data + "; ls -lR " + data + " | head -30")));
     }
 
     /** Returns what has to be done before a copy can join as a new member. */

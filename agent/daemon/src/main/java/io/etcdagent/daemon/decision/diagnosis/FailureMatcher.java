@@ -24,9 +24,8 @@ import io.etcdagent.daemon.observation.cluster.Rank.Harm;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
-import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.EnumMap;
@@ -121,8 +120,11 @@ final class FailureMatcher {
     }
 
     static Recommendation recommend(Evidence evidence, boolean examined) {
-        Assessment assessment = assess(evidence, examined);
-        return new Recommendation(evidence.observation(), assessment, plan(assessment, evidence));
+        List<Match> matches = match(evidence);
+        Assessment assessment = Assessor.assess(evidence, matches, examined);
+        Plan plan = plan(assessment, evidence);
+        return new Recommendation(
+                evidence.observation(), assessment, plan, toReport(matches, assessment, plan, evidence));
     }
 
     private static Plan plan(Assessment assessment, Evidence evidence) {
@@ -286,15 +288,7 @@ final class FailureMatcher {
                 .orElse(finding);
     }
 
-    static DiagnosisReport of(Evidence evidence) {
-        List<Match> matches = match(evidence);
-        Assessment assessment = Assessor.assess(evidence, matches, true);
-        Plan plan = plan(assessment, evidence);
-        List<NextStep> steps = plan.spell(evidence.node().spelling());
-        List<FindingView> findings = new ArrayList<>();
-        joinChange(matches, plan)
-                .forEach(match ->
-                        findings.add(toView(match, findings.isEmpty() ? steps : List.of(), assessment, evidence)));
+    private static DiagnosisReport toReport(List<Match> matches, Assessment assessment, Plan plan, Evidence evidence) {
         String memberStatus = evidence.notServing().message();
         String summary = evidence.isUnitInactive() ? memberStatus : evidence.describeUnit() + " " + memberStatus;
         return new DiagnosisReport(
@@ -303,7 +297,9 @@ final class FailureMatcher {
                 evidence.node().host(),
                 evidence.notServing().isUnmet(),
                 summary,
-                List.copyOf(findings),
+                matches.stream()
+                        .map(match -> toReason(match, assessment, evidence))
+                        .toList(),
                 evidence.log().tail(),
                 Stream.concat(
                                 evidence.skippedChecks().stream(),
@@ -312,20 +308,7 @@ final class FailureMatcher {
                         .toList(),
                 evidence.observation().observedAt().toString(),
                 plan.action(),
-                steps);
-    }
-
-    /** Moves what has changed next to the first cause, as the health report does. */
-    private static List<Match> joinChange(List<Match> matches, Plan plan) {
-        List<Match> changes = matches.stream()
-                .filter(match -> match.failure().id() == DiagnosisId.CHANGED)
-                .toList();
-        List<Match> joined = new ArrayList<>(matches);
-        joined.removeAll(changes);
-        boolean leads = joined.isEmpty()
-                || (plan.suspectsChange() && joined.get(0).rank().yieldsToChange());
-        joined.addAll(leads ? 0 : 1, changes);
-        return joined;
+                plan.spell(evidence.node().spelling()));
     }
 
     /**
@@ -386,7 +369,7 @@ final class FailureMatcher {
                 .toList();
     }
 
-    private static FindingView toView(Match match, List<NextStep> steps, Assessment assessment, Evidence evidence) {
+    private static Reason toReason(Match match, Assessment assessment, Evidence evidence) {
         Failure failure = match.failure();
         List<String> reasons = new ArrayList<>();
         if (failure.explanation() != null) {
@@ -400,18 +383,11 @@ final class FailureMatcher {
             DiskEvidence.describeWal(evidence).ifPresent(reasons::add);
             recovery = assessment.needsNewData() && !losesWrites ? recovery : RecoveryAdvice.OPERATOR_DECISION;
         }
-        if (losesWrites
-                && !steps.isEmpty()
-                && (assessment.needsNewData() || assessment.uniqueWrites().level() == UniqueWrites.Level.CERTAIN)) {
-            reasons.add(assessment.uniqueWrites().evidence());
-        }
-        return new FindingView(
-                failure.id().wireName(),
-                match.describe(evidence),
-                match.line().orElse(null),
-                List.copyOf(reasons),
-                steps,
-                evidence.expand(failure.warning()),
-                recovery);
+        return Reason.of(failure.id(), match.describe(evidence))
+                .withLocal(match.local())
+                .withLogLine(match.line().orElse(null))
+                .withDetails(reasons)
+                .withCaution(evidence.expand(failure.warning()))
+                .withRecovery(recovery);
     }
 }

@@ -444,7 +444,7 @@ public final class FindingExchange implements AutoCloseable {
     }
 
     /** Returns the finding to publish for a diagnosis. A host that has left or never joined has none. */
-    static Optional<Finding> toFinding(Recommendation diagnosed) {
+    public static Optional<Finding> toFinding(Recommendation diagnosed) {
         Assessment assessment = diagnosed.assessment();
         Plan plan = diagnosed.plan();
         Optional<ConfiguredMember> configured =

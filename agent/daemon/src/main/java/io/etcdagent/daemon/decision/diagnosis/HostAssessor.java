@@ -12,17 +12,13 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
-import io.etcdagent.protocol.DiagnosisReport;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
-import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 
 /** Collects what the agent knows about its cluster, and has {@link EvidenceCollector} assess this host against it. */
@@ -37,9 +33,6 @@ public final class HostAssessor {
     private final Supplier<Optional<RebuildSource>> rebuildSource;
     private final Supplier<Optional<LocalMember>> settings;
 
-    /** Lets only one diagnosis run at a time, because each holds a large part of etcd's log in memory. */
-    private final Time.Mutex diagnosisMutex;
-
     public HostAssessor(
             EvidenceCollector collector,
             ClusterAccess cluster,
@@ -48,8 +41,7 @@ public final class HostAssessor {
             Preflight preflight,
             Supplier<PreflightReport> latestPreflight,
             Supplier<Optional<RebuildSource>> rebuildSource,
-            Supplier<Optional<LocalMember>> settings,
-            Time time) {
+            Supplier<Optional<LocalMember>> settings) {
         this.collector = collector;
         this.cluster = cluster;
         this.otherClusters = otherClusters;
@@ -58,29 +50,15 @@ public final class HostAssessor {
         this.latestPreflight = latestPreflight;
         this.rebuildSource = rebuildSource;
         this.settings = settings;
-        this.diagnosisMutex = time.mutex();
-    }
-
-    public DiagnosisReport diagnose(Intent intent) {
-        return exclusively(() -> {
-            HealthObservation observation = cluster.health().refreshOrUnknown();
-            return collector.diagnose(observation, readContext(observation, intent));
-        });
     }
 
     public Assessment assess(HealthObservation observation, Intent intent) {
         return collector.assess(observation, readContext(observation, intent));
     }
 
-    /** Like {@link #assess}, but with the plan, and never at the same time as a diagnosis. */
+    /** Like {@link #assess}, but with the plan. */
     Recommendation examine(HealthObservation observation, Intent intent) {
-        return exclusively(() -> collector.examine(observation, readContext(observation, intent)));
-    }
-
-    private <T> T exclusively(Supplier<T> task) {
-        AtomicReference<T> result = new AtomicReference<>();
-        diagnosisMutex.run(() -> result.set(task.get()));
-        return Objects.requireNonNull(result.get());
+        return collector.examine(observation, readContext(observation, intent));
     }
 
     private Context readContext(HealthObservation observation, Intent intent) {

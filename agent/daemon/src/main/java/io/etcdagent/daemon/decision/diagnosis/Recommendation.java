@@ -2,15 +2,25 @@ package io.etcdagent.daemon.decision.diagnosis;
 
 import io.etcdagent.daemon.decision.advice.Plan;
 import io.etcdagent.daemon.decision.assessment.Assessment;
+import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 
-/** A health check, the assessment that is based on it, and the plan for that assessment. */
-public record Recommendation(HealthObservation observation, Assessment assessment, Plan plan) {
+/**
+ * A health check, the assessment that is based on it, and the plan for that assessment.
+ *
+ * @param report has only the matching failures as its reasons, the cause first
+ */
+public record Recommendation(HealthObservation observation, Assessment assessment, Plan plan, DiagnosisReport report) {
 
     /** The diagnoses that are not about the local member. */
     private static final Set<DiagnosisId> NOT_LOCAL = Set.of(
@@ -25,12 +35,12 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
 
     /** Returns the plan as it is spelled for this host. */
     public List<NextStep> nextSteps() {
-        return plan.spell(assessment.host().node().spelling());
+        return report.next();
     }
 
     /** Applies this to a later health check that shows the same circumstances. */
     Recommendation forCheck(HealthObservation later) {
-        return new Recommendation(later, assessment, plan);
+        return new Recommendation(later, assessment, plan, report);
     }
 
     /** Returns the cause of the local member's failure, if only this host can know it. All know of a maintenance. */
@@ -42,6 +52,27 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
                         && !healthy
                         && !isAboutCluster(id)
                         && id != DiagnosisId.STOPPED_FOR_MAINTENANCE);
+    }
+
+    /** Says why this host may have writes that the plan would give up, and how to look at them. */
+    public Optional<Notice> writesAtStake() {
+        boolean compared = assessment.uniqueWrites().level() != UniqueWrites.Level.NONE;
+        if (assessment.target().quorum() != Quorum.SERVING
+                || assessment.data() == Assessment.Data.ABSENT
+                || !(compared || assessment.failure().equals(Optional.of(DiagnosisId.MEMBER_STALLED)))
+                || plan.steps().stream().noneMatch(step -> step.condition() == NextStep.Condition.LOSS_ACCEPTED)) {
+            return Optional.empty();
+        }
+        return Optional.of(new Notice(
+                compared
+                        ? assessment.uniqueWrites().evidence()
+                        : "If its history differs from the others', as after disks were restored, it may have writes that the cluster lacks.",
+                List.of(),
+                assessment.host().config().stream()
+                        .map(config -> MemberFiles.databaseFile(
+                                config.settings().dataDirectory().value()))
+                        .map(file -> NextStep.here("To look at its keys", new Action.ReadDatabase("keys", file)))
+                        .toList()));
     }
 
     static boolean isAboutCluster(DiagnosisId id) {

@@ -163,7 +163,8 @@ final class CertificateCheck {
                 findings.add(invalidCertificate(
                                 "The certificate " + path.get() + " does not chain to a valid CA in "
                                         + authorities.get(0) + ".",
-                                "Restore a certificate from that CA. To change the CA, first add the new one to the CA files of all members and restart each member")
+                                "If " + authorities.get(0)
+                                        + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA")
                         .concerningFiles(List.of(path.get(), authorities.get(0))));
             }
             return info.map(ignored -> certificate);

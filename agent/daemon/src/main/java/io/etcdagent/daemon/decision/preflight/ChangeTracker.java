@@ -210,10 +210,16 @@ public final class ChangeTracker {
             }
         }
         MemberSetup next = MemberSetup.read(nextStart, nextStart.settings(), "", good.salt());
+        List<Optional<String>> undo =
+                changes.stream().map(Change::undo).distinct().toList();
         boolean undone = !items(good.findChanges(next)).containsAll(items(changes));
         return Optional.of(Finding.of(Symptom.CHANGED, view.localId().orElseThrow(), suspicion)
                 .withAction(undone ? RepairAction.START : RepairAction.NONE)
-                .withClues(new Finding.Clues(items(changes), describe(changes), Optional.empty())));
+                .withClues(new Finding.Clues(
+                        items(changes),
+                        describe(changes),
+                        Optional.empty(),
+                        undo.size() == 1 ? undo.get(0) : Optional.empty())));
     }
 
     /**

@@ -73,8 +73,13 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
      * A difference between two setups.
      *
      * @param description a sentence with the old and the new value, as far as they can be shown
+     * @param undo an instruction in lowercase, unless it takes the former content
      */
-    public record Change(ConfigItem item, String description) {}
+    public record Change(ConfigItem item, String description, Optional<String> undo) {
+        private Change(ConfigItem item, String description) {
+            this(item, description, Optional.empty());
+        }
+    }
 
     static StateFile<MemberSetup> lastGoodFile(Path stateDirectory) {
         return new StateFile<>(stateDirectory.resolve("last-good.json"), MemberSetup.class);
@@ -256,11 +261,12 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
                 if (before != null
                         && after != null
                         && !names.contains(setting.get().key())) {
-                    changes.add(new Change(item, describeFile(before, after)));
+                    changes.add(new Change(item, describeFile(before, after), describeUndo(before, after)));
                 }
             } else if (item.equals(ConfigItem.BINARY)) {
-                changes.add(new Change(
-                        item, describeFile(before, after) + " The member last worked with etcd " + etcdVersion + "."));
+                Optional<String> undo = describeUndo(before, after).filter(ignored -> before != null);
+                String version = undo.isPresent() ? "" : " The member last worked with etcd " + etcdVersion + ".";
+                changes.add(new Change(item, describeFile(before, after) + version, undo));
             } else if (item.equals(ConfigItem.UNIT)) {
                 // One directive can account for many settings, so it comes first.
                 changes.addAll(0, compareUnitFile(before, after));
@@ -293,7 +299,21 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         names.removeIf(name -> Objects.equals(former.get(name), current.get(name)));
         List<ConfigItem> items = names.stream().map(ConfigItem::directive).toList();
         String description = file + " That changes " + ConfigItem.describe(items) + ".";
-        return items.stream().map(item -> new Change(item, description)).toList();
+        return items.stream()
+                .map(item -> new Change(item, description, describeUndo(before, after)))
+                .toList();
+    }
+
+    /** Says how to undo the addition of a file, or a change of only its owner or mode. */
+    private static Optional<String> describeUndo(@Nullable Part before, @Nullable Part after) {
+        if (before == null || after == null) {
+            return Optional.ofNullable(after).map(added -> "remove " + added.origin());
+        }
+        return before.origin().equals(after.origin())
+                        && !before.digest().isEmpty()
+                        && before.digest().equals(after.digest())
+                ? Optional.of("restore the owner and permissions of " + before.origin() + " (" + before.state() + ")")
+                : Optional.empty();
     }
 
     private static String describeSetting(@Nullable Part before, @Nullable Part after) {

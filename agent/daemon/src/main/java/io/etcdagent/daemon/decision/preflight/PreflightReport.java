@@ -3,7 +3,7 @@ package io.etcdagent.daemon.decision.preflight;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.etcd.settings.NextStart;
-import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Step;
 import java.util.Comparator;
 import java.util.List;
@@ -22,7 +22,7 @@ public record PreflightReport(
         List<PreflightFinding> findings, Optional<PeerSettings> peerSettings, Optional<NextStart.Pod> pod) {
 
     /** The ID of the health check that shows a report. */
-    public static final String CHECK_ID = CheckView.PREFLIGHT;
+    public static final String CHECK_ID = DiagnosisId.PREFLIGHT.wireName();
 
     public static final PreflightReport PASSED = new PreflightReport(List.of());
 

@@ -7,8 +7,8 @@ import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.resources.HostWarning;
 import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import java.util.ArrayList;
@@ -70,7 +70,7 @@ public final class SetupChecks {
         List<CheckView> warnings = new ArrayList<>();
         if (!mayStartAtBoot()) {
             warnings.add(CheckView.warning(
-                    HostWarning.START_AT_BOOT.wireName(),
+                    DiagnosisId.START_AT_BOOT,
                     unit.name() + " will not start at boot.",
                     "After a power failure, the cluster returns only if a quorum of its members starts.",
                     unit.spelling().here("To enable it", Control.ENABLE)));
@@ -78,14 +78,14 @@ public final class SetupChecks {
         Optional<LocalMember> settings = identity.settings();
         settings.flatMap(member -> probe.findGatewayFault(member, invocation.version()))
                 .ifPresent(fault -> warnings.add(CheckView.warning(
-                        HostWarning.JSON_GATEWAY.wireName(),
+                        DiagnosisId.JSON_GATEWAY,
                         "etcd's JSON gateway, which Patroni needs, "
                                 + (fault == HttpApiProbe.GatewayFault.OFF ? "is off." : "fails."),
                         "Clients that use HTTP instead of gRPC fail, although etcdctl works.",
                         unit.spelling().spell(fault.remedy()))));
         if (settings.filter(probe::hasV2Data).isPresent()) {
             warnings.add(CheckView.warning(
-                    HostWarning.V2_DATA.wireName(),
+                    DiagnosisId.V2_DATA,
                     "etcd has data of the v2 API, which backups omit.",
                     "etcd's snapshots have only the data of the v3 API, so a restore loses the rest.",
                     NextStep.manual("Move its clients to the v3 API, then delete the v2 keys and directories")));

@@ -94,6 +94,11 @@ public final class AgentRegistry implements AutoCloseable {
         loop.start();
     }
 
+    /** Writes this agent's entry now if it has changed. */
+    public void flush(Duration timeout) throws InterruptedException {
+        loop.runAndWait(timeout);
+    }
+
     /** Returns the agents whose lease has not expired. Entries in an unsupported format are skipped. */
     public List<AgentView> agents() throws CoordinationException {
         List<KeyValue> entries = CoordinationException.wrap(

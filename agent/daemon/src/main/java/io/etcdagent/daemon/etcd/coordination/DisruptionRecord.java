@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -72,35 +73,25 @@ public final class DisruptionRecord {
             return memberId.equals(member.id().hex());
         }
 
-        /** Returns a one-line description that names the member, the operation and the requester. */
+        /** Returns a sentence without a final period, which says what the member is doing and why. */
         public String describe() {
-            // Another program may have started etcd since, so this phase would be misleading.
-            String phaseText = phase == Phase.STOPPED ? "" : ", phase " + phase.wireName();
-            // A member that is being created has no ID yet, so the record contains its previous ID or a derived one.
-            String member = kind.createsNewMember() ? memberName : memberName + " (" + memberId + ")";
-            return member + " on " + host + " " + describeState() + " (since " + since
-                    + ", operation " + operation + phaseText + ", requested by " + requestedBy
+            return memberName + " " + describeState() + " (since " + since
                     + (reason.isEmpty() ? "" : ", reason: " + reason) + ")";
         }
 
-        private String describeState() {
-            if (isDefragmentation()) {
-                return "may be unresponsive during defragmentation";
-            }
-            if (kind == OperationKind.REMOVE) {
-                return "is removing another member";
-            }
-            if (kind == OperationKind.JOIN) {
-                return "is joining the cluster";
-            }
-            if (kind == OperationKind.LEAVE) {
-                return "is leaving the cluster";
-            }
-            if (kind == OperationKind.REBOOT_LOCK) {
-                return "holds the reboot lock";
-            }
-            // The record cannot tell whether etcd is still down.
-            return "is under maintenance";
+        /** Returns the words that follow the member's name. The record cannot tell whether etcd is still down. */
+        public String describeState() {
+            return switch (kind) {
+                case RESTART -> "is restarting";
+                case DEFRAGMENT -> "is being defragmented";
+                case CLEAR_ALARM -> "is clearing the NOSPACE alarm";
+                case RECOVER -> "is being recovered";
+                case REMOVE -> "is removing another member";
+                case JOIN -> "is joining the cluster";
+                case LEAVE -> "is leaving the cluster";
+                case REBOOT_LOCK -> "holds the reboot lock";
+                default -> "is under maintenance";
+            };
         }
     }
 
@@ -110,6 +101,21 @@ public final class DisruptionRecord {
      * @param token the create revision, which uniquely identifies this record
      */
     public record StoredDisruption(Disruption disruption, long token, long modRevision) {
+
+        public DisruptionView toView() {
+
+            return new DisruptionView(
+                    disruption.operation(),
+                    disruption.kind(),
+                    disruption.memberId(),
+                    disruption.memberName(),
+                    disruption.host(),
+                    disruption.phase(),
+                    disruption.reason(),
+                    disruption.requestedBy(),
+                    disruption.since(),
+                    token);
+        }
 
         private boolean isOwnedBy(Disruption owner) {
             return disruption.operation().equals(owner.operation());

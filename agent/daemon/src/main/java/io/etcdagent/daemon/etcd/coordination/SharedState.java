@@ -146,6 +146,11 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         listeners.add(new Listener(keyPrefix, callback));
     }
 
+    /** Runs the next poll at once. Does not block. */
+    public void pollNow() {
+        loop.wake();
+    }
+
     /** Registers a task that runs after each poll that reaches etcd. A task that blocks delays the next poll. */
     public void addPollTask(Runnable task) {
         pollTasks.add(task);

@@ -82,9 +82,16 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
         return isStarted() || peerUrls.isEmpty() ? name : UrlHost.of(peerUrls.get(0));
     }
 
-    /** Returns the name and ID for use in messages. */
+    /** Returns what messages call the member. */
     public String label() {
-        return (name.isEmpty() ? "(unstarted)" : name) + " (" + id.hex() + ")";
+        return label(name, id);
+    }
+
+    /** Returns a member's name, with its ID if it has none or etcd's default, which several members may share. */
+    public static String label(String name, MemberId id) {
+        return name.isEmpty() || name.equals("default")
+                ? (name.isEmpty() ? "(unstarted)" : name) + " (" + id.hex() + ")"
+                : name;
     }
 
     /** Returns the labels of the members, separated by commas. */

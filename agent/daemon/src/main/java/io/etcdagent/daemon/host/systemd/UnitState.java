@@ -79,8 +79,17 @@ public record UnitState(
     public boolean isInRestartLoop() {
         return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && restarts > 0);
     }
+    /** Returns whether systemd is stopping an etcd that it has restarted, because that has failed too, as by a timeout. */
+    public boolean isAbortingRetry() {
+        return activeState == ActiveState.DEACTIVATING && restarts > 0 && result != ServiceResult.SUCCESS;
+    }
+
     /** Describes the automatic restarts since the last explicit start, or returns empty if there were none. */
     public Optional<String> describeRestarts() {
+        if (isInRestartLoop() && !isAutoRestarting()) {
+            // systemd has reset the status and the result for this attempt.
+            return Optional.of("etcd is in a restart loop (restarts: " + restarts + ")");
+        }
         if (isAutoRestarting() || (restarts > 0 && !isActive())) {
             String lastExit = (isKilledBySignal() ? "signal " : "status ") + exitStatus;
             // The status is also 0 if etcd has not run, or has not exited yet.

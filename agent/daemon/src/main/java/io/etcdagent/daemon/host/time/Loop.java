@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.host.time;
 
 import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -29,6 +31,7 @@ public final class Loop implements AutoCloseable {
     private final Time.Signal wakeUp;
     private final Heartbeat heartbeat;
     private final DedupLogger errorLog = new DedupLogger(log);
+    private final List<Time.Signal> waiters = new CopyOnWriteArrayList<>();
     private volatile boolean closed;
     private volatile Time.@Nullable Worker worker;
 
@@ -49,6 +52,18 @@ public final class Loop implements AutoCloseable {
         wakeUp.raise();
     }
 
+    /** Like {@link #wake}, but waits until that run has ended or the timeout has passed. */
+    public void runAndWait(Duration timeout) throws InterruptedException {
+        Time.Signal done = time.signal();
+        waiters.add(done);
+        try {
+            wake();
+            done.await(timeout);
+        } finally {
+            waiters.remove(done);
+        }
+    }
+
     /** Returns the time since the last run started. If this exceeds one run plus its delay, the loop is stuck. */
     public Duration timeSinceProgress() {
         return heartbeat.timeSinceProgress();
@@ -63,7 +78,10 @@ public final class Loop implements AutoCloseable {
                     return;
                 }
                 heartbeat.recordProgress();
-                wakeUp.await(runOnce());
+                List<Time.Signal> waiting = List.copyOf(waiters);
+                Duration delay = runOnce();
+                waiting.forEach(Time.Signal::raise);
+                wakeUp.await(delay);
             }
         } catch (InterruptedException e) {
             log.debug("Loop {} stopped", name);

@@ -19,7 +19,9 @@ public final class ClusterSentences {
         String prefix = view.isSplit()
                 ? "Two clusters are live and accept writes: "
                         + (view.servingVoters().isEmpty() ? "" : "this cluster and ")
-                : "This node's cluster has no quorum, but another cluster is live: ";
+                : view.replacementCluster()
+                        .map(ignored -> "etcd serves, but was restored or recreated, and is now ")
+                        .orElse("This node's cluster has no quorum, but another cluster is live: ");
         boolean fromDefaults = view.otherClusters().stream()
                 .map(OtherCluster::members)
                 .anyMatch(list ->

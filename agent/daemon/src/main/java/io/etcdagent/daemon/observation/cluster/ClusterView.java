@@ -679,13 +679,15 @@ public record ClusterView(
 
     /** Returns the member's name, with its ID only if the name does not identify it. */
     public String name(Member member) {
-        boolean unique = member.isStarted()
+        boolean shared = member.isStarted()
                 && members.filter(list -> list.findByNameOrId(member.name()).size() > 1)
-                        .isEmpty();
-        return unique ? member.name() : member.label();
+                        .isPresent();
+        return shared
+                ? member.name() + " (" + member.id().hex() + ")"
+                : member.isStarted() ? member.name() : member.label();
     }
 
-    /** Returns the member's name and ID, or just the ID if it is not on the member list. */
+    /** Returns the member's label, or its ID if it is not on the member list. */
     public String label(MemberId id) {
         return find(id).map(Member::label).orElse(id.hex());
     }

@@ -62,8 +62,12 @@ public record Finding(
      *
      * @param details sentences without secrets
      * @param logLine a line of etcd's log, which may contain secrets
+     * @param undo for a change, the one instruction that undoes all of it, if there is one
      */
-    public record Clues(List<ConfigItem> items, List<String> details, Optional<String> logLine) {
+    public record Clues(List<ConfigItem> items, List<String> details, Optional<String> logLine, Optional<String> undo) {
+        public Clues(List<ConfigItem> items, List<String> details, Optional<String> logLine) {
+            this(items, details, logLine, Optional.empty());
+        }
 
         public static Clues of(List<ConfigItem> items) {
             return new Clues(items, List.of(), Optional.empty());
@@ -196,7 +200,7 @@ public record Finding(
             return false;
         }
         return switch (symptom) {
-            case DISCONNECTED, FLAPPING, ELECTIONS, CRASHED, CLOCK_SKEW, CERTIFICATE_EXPIRY -> false;
+            case DISCONNECTED, FLAPPING, ELECTIONS, CRASHED, CLOCK_SKEW -> false;
             case CRASHING -> true;
             default -> is(Symptom.Category.FAULT) || view.liveness(other) == Liveness.ALIVE;
         };
@@ -360,7 +364,7 @@ public record Finding(
             case TLS_FILES -> "etcd cannot load its TLS files";
             case CERTIFICATE_EXPIRED -> "its certificate has expired";
             case SETTINGS_REJECTED -> "etcd rejects its settings";
-            case MEMBER_STALLED -> "it does not keep up";
+            case MEMBER_STALLED -> "it does not follow the leader, and may have writes that the cluster lacks";
             case REMOVED -> "its data belongs to a removed member";
             case MEMBER_ID_MISMATCH -> "its data belongs to another member";
             case START_BLOCKED -> "its data is being replaced";

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.observation.cluster;
 
 import io.etcdagent.protocol.DiagnosisId;
 import java.util.Comparator;
+import java.util.List;
 
 /**
  * The position of a cause among all others: what does the most harm comes first, and then what has the best evidence.
@@ -50,6 +51,7 @@ public record Rank(Harm harm, Basis basis) implements Comparable<Rank> {
                     DIVERGED,
                     CLONED_HOST,
                     STRAY_MEMBER,
+                    OTHER_CLUSTER,
                     REMOVED,
                     WAL_INCONSISTENT,
                     WAL_CORRUPT,
@@ -63,6 +65,19 @@ public record Rank(Harm harm, Basis basis) implements Comparable<Rank> {
                     QUORUM_UNKNOWN,
                     MEMBER_STALLED,
                     MEMBER_ABSENT,
+                    MEMBER_DOWN,
+                    MEMBER_UNKNOWN,
+                    NO_LEADER,
+                    LEARNER_BEHIND,
+                    ALARM,
+                    MIXED_VERSIONS,
+                    STALE_MEMBER_LIST,
+                    UNIT_STATE,
+                    MAINTENANCE,
+                    AGENT_SETUP,
+                    STALE_REPORT,
+                    QUOTA_USAGE,
+                    CERTIFICATE_EXPIRY,
                     MEMBER_FLAPPING,
                     FREQUENT_ELECTIONS,
                     CRASHED,
@@ -76,6 +91,12 @@ public record Rank(Harm harm, Basis basis) implements Comparable<Rank> {
                     DISK_FREE -> new Rank(harm, Basis.INFERRED);
             default -> new Rank(harm, Basis.STATED);
         };
+    }
+
+    /** Returns a number that sorts as this rank does. */
+    public int position() {
+        return List.of(Harm.values()).indexOf(harm) * Basis.values().length
+                + List.of(Basis.values()).indexOf(basis);
     }
 
     /** Returns this rank, lowered if its evidence is better than the given kind. */

@@ -145,16 +145,13 @@ public enum Symptom implements WireEnum {
             "etcd on {member} has logged the same warning {value} or more times within a minute"),
     FAILING_REQUESTS(Category.WARNING, DiagnosisId.FAILING_REQUESTS, "etcd on {member} refuses {value} {requests}"),
 
-    // These, like OPEN_FILES, are the critical health checks of the same name.
     MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
 
-    DISK_FREE(Category.WARNING, DiagnosisId.DISK_FREE, "The disk of {member} is almost full"),
+    /** Like {@link #OPEN_FILES}, the critical check of the same name, which degrades the whole cluster. */
     PREFLIGHT(
             Category.IMPAIRMENT,
             DiagnosisId.PREFLIGHT,
-            "etcd on {member} writes to files that were deleted or replaced"),
-    CERTIFICATE_EXPIRY(
-            Category.WARNING, DiagnosisId.CERTIFICATE_EXPIRY, "A certificate of {member} expires within a day");
+            "etcd on {member} writes to files that were deleted or replaced");
 
     /** How a symptom affects the cluster. */
     public enum Category {
@@ -205,14 +202,6 @@ public enum Symptom implements WireEnum {
     /** Returns whether a member's own URLs contradict each other. */
     public boolean isOwnAddress() {
         return this == CLIENT_URL_MISMATCH || this == CLIENT_URL_LOOPBACK || this == PEER_URL_MISMATCH;
-    }
-
-    /** Returns whether the host that has it reports it as a health check. */
-    public boolean isCheck() {
-        return switch (this) {
-            case OPEN_FILES, DISK_FREE, PREFLIGHT, CERTIFICATE_EXPIRY -> true;
-            default -> false;
-        };
     }
 
     /** Returns whether it makes no difference on which member's host it was found. */

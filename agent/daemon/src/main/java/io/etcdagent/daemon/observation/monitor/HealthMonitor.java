@@ -1,8 +1,5 @@
 package io.etcdagent.daemon.observation.monitor;
 
-import io.etcdagent.daemon.etcd.model.Alarm;
-import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -10,28 +7,17 @@ import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks;
-import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.probe.ClusterProbe;
 import io.etcdagent.protocol.Durations;
-import io.etcdagent.protocol.HealthReport;
-import io.etcdagent.protocol.HealthReport.ClusterHealth;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
-import io.etcdagent.protocol.MembersView;
-import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.HashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
-import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -126,34 +112,9 @@ public final class HealthMonitor implements AutoCloseable {
 
     private record Waiter(Purpose purpose, Time.Signal checkFinished) {}
 
-    /** The parts of the cluster's health whose changes are logged. Excludes the messages, which contain timings. */
-    private record HealthSummary(
-            Verdict verdict,
-            int reasonCount,
-            Set<MemberId> reportedLeaders,
-            Map<MemberId, MemberVerdict> unhealthyMembers,
-            List<Alarm> alarms) {
-
-        static HealthSummary of(ClusterHealth health, ClusterView view) {
-            Map<MemberId, MemberVerdict> unhealthyMembers = new HashMap<>();
-            for (MemberObservation observation : view.observations()) {
-                MemberVerdict verdict = Verdicts.verdict(observation, view);
-                if (verdict != MemberVerdict.HEALTHY) {
-                    unhealthyMembers.put(observation.member().id(), verdict);
-                }
-            }
-            return new HealthSummary(
-                    health.verdict(),
-                    health.reasons().size(),
-                    view.statuses().map(MemberStatus::leader).collect(Collectors.toSet()),
-                    unhealthyMembers,
-                    view.alarms());
-        }
-    }
-
     private final ClusterProbe probe;
     private final EtcdUnit unit;
-    private final Verdicts verdicts;
+
     private final Duration interval;
     private final Time time;
     private final Loop loop;
@@ -174,7 +135,7 @@ public final class HealthMonitor implements AutoCloseable {
     private volatile @Nullable UnitStatus lastUnitStatus;
 
     // Confined to the monitor thread.
-    private @Nullable HealthSummary lastLogged;
+
     private Deadline busyUntil;
 
     /**
@@ -182,10 +143,10 @@ public final class HealthMonitor implements AutoCloseable {
      *
      * @param interval the delay between the end of one check and the start of the next
      */
-    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, Verdicts verdicts, Duration interval, Time time) {
+    public HealthMonitor(ClusterProbe probe, EtcdUnit unit, Duration interval, Time time) {
         this.probe = probe;
         this.unit = unit;
-        this.verdicts = verdicts;
+
         this.interval = interval;
         this.time = time;
         this.loop = new Loop("health", this::runCheck, time);
@@ -306,16 +267,6 @@ public final class HealthMonitor implements AutoCloseable {
         return false;
     }
 
-    /** Returns the verdicts for a check, as of now. */
-    public HealthReport report(HealthObservation observation, AdditionalReasons additionalReasons) {
-        return verdicts.report(observation, age(observation), additionalReasons);
-    }
-
-    public MembersView members() {
-        HealthObservation observation = latest;
-        return verdicts.members(observation, age(observation));
-    }
-
     public Duration age(HealthObservation observation) {
         return Duration.ofNanos(Math.max(0, time.nanos() - observation.cluster().observedAtNanos()));
     }
@@ -385,7 +336,7 @@ public final class HealthMonitor implements AutoCloseable {
             busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
         }
         HealthObservation observation = check.complete(toObservation(unitStatus, view), onDemand);
-        logIfChanged(observation.cluster());
+
         if (routineView.isEmpty()) {
             latestFull = observation;
         }
@@ -415,19 +366,5 @@ public final class HealthMonitor implements AutoCloseable {
 
     private HealthObservation toObservation(UnitStatus unitStatus, ClusterView cluster) {
         return new HealthObservation(cluster, unitStatus.state(), unitStatus.failure(), time.now());
-    }
-
-    private void logIfChanged(ClusterView view) {
-        ClusterHealth health = verdicts.cluster(view, AdditionalReasons.NONE);
-        HealthSummary summary = HealthSummary.of(health, view);
-        if (summary.equals(lastLogged)) {
-            return;
-        }
-        lastLogged = summary;
-        if (health.verdict() == Verdict.HEALTHY) {
-            log.info("The cluster is healthy");
-        } else {
-            log.warn("The cluster is {}: {}", health.verdict().wireName(), String.join(" ", health.reasons()));
-        }
     }
 }

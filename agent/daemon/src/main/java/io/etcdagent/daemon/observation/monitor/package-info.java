@@ -1,5 +1,5 @@
 /**
- * Runs the periodic health check, and turns its result into verdicts. It gives no advice.
+ * Runs the periodic health check, and keeps its result. It gives no advice.
  */
 @NullMarked
 package io.etcdagent.daemon.observation.monitor;

@@ -75,6 +75,7 @@ public final class NodeMonitor implements AutoCloseable {
     // Confined to the loop thread.
     private final List<ThreadStats> threads = new ArrayList<>();
     private final Map<Fingerprint, CertificateFile> certificates = new HashMap<>();
+    private Deadline nextSample;
     private long processSeenNanos;
     private long measuredIndex;
     private long memoryLimit;
@@ -83,6 +84,7 @@ public final class NodeMonitor implements AutoCloseable {
 
     private volatile @Nullable NodeMeasurements latest;
     private volatile List<Finding> findings = List.of();
+    private volatile boolean refreshRequested;
 
     /** The deadline for reading the volumes of etcd's directories, or null if they are not being read. */
     private volatile @Nullable Deadline volumeDeadline;
@@ -171,10 +173,17 @@ public final class NodeMonitor implements AutoCloseable {
         this.time = time;
         this.loop = new Loop("measure", this::poll, time);
         this.startNanos = time.nanos();
+        this.nextSample = time.after(Duration.ZERO);
     }
 
     public void start() {
         loop.start();
+    }
+
+    /** Reads the disks, the certificates and etcd's open files again, which an operator may just have attended to. */
+    public void refresh(Duration timeout) throws InterruptedException {
+        refreshRequested = true;
+        loop.runAndWait(timeout);
     }
 
     /** Returns the latest measurement, or empty before the first one. */
@@ -248,11 +257,34 @@ public final class NodeMonitor implements AutoCloseable {
         return etcdPid.getAsLong() == measuredPid ? findings : List.of();
     }
 
+    private Duration poll() {
+        NodeMeasurements last = latest;
+        if (refreshRequested && last != null) {
+            // No scrape and no sample, because the rates need some time between two.
+            refreshRequested = false;
+            Sources sources = sourcesSupplier.get();
+            latest = new NodeMeasurements(
+                    last.etcdMetrics(),
+                    last.etcdMetricsFailure(),
+                    last.quota(),
+                    last.autoCompaction(),
+                    history,
+                    readVolumes(sources.directories()),
+                    readCertificates(sources.certificates()),
+                    ProcessStats.read(etcdPid.getAsLong()),
+                    last.timestampNanos());
+        }
+        if (nextSample.isExpired()) {
+            nextSample = time.after(sample());
+        }
+        return nextSample.remaining();
+    }
+
     /**
      * Samples etcd's threads, and takes a measurement if one is due. It is due at once for a new etcd process, whose
      * quota and certificates may have changed, and while a result is critical, so that a recovery is detected quickly.
      */
-    private Duration poll() {
+    private Duration sample() {
         long pid = etcdPid.getAsLong();
         if (pid != measuredPid) {
             threads.clear();

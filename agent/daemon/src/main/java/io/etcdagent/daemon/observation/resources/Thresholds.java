@@ -235,9 +235,11 @@ public record Thresholds(
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
                         + ")." + describeEstimate(timeLeft),
                 usedPercent,
-                Step.manual("Delete keys and compact old revisions, or increase --quota-backend-bytes on all members"),
-                Step.here("To find the largest keys", showPrefixes),
-                Step.here("To reclaim the space after a compaction", StartRollout.of(RolloutKind.DEFRAGMENT)));
+                Step.here("To see what takes the space", showPrefixes),
+                Step.manual("Delete keys and compact old revisions, or increase --quota-backend-bytes on all members")
+                        .optional(),
+                Step.here("To reclaim the space after a compaction", StartRollout.of(RolloutKind.DEFRAGMENT))
+                        .asSequel());
     }
 
     private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
@@ -332,8 +334,9 @@ public record Thresholds(
                         + Durations.format(Durations.ofSeconds(threshold(check))) + ").",
                 Step.here("Check for competing I/O", new Shell("iostat -x 5 3; pidstat -d 5 3")),
                 Step.here(
-                        "Move etcd's data to a dedicated disk, or raise its I/O priority",
-                        new Shell("ionice -c2 -n0 -p $(pgrep -x etcd)")));
+                                "Move etcd's data to a dedicated disk, or raise its I/O priority",
+                                new Shell("ionice -c2 -n0 -p $(pgrep -x etcd)"))
+                        .optional());
     }
 
     private CheckView leaderChanges() throws NoResultException {
@@ -421,7 +424,7 @@ public record Thresholds(
                                 ? List.of(KubeadmSpelling.RENEW_CERTIFICATES)
                                 : List.of(),
                         null),
-                Step.manual(CA_ROTATION_GUIDE));
+                Step.manual(CA_ROTATION_GUIDE).optional());
     }
 
     private CheckView openFiles() throws NoResultException {

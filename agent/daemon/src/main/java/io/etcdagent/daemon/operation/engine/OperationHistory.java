@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.decision.report.IncidentHistory;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.monitor.IncidentHistory;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.PendingWork;

@@ -18,10 +18,10 @@ import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Promtool;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.HealthReport.MemberFinding;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.Notice;
@@ -29,6 +29,7 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.testkit.Exposition;
@@ -199,9 +200,7 @@ class AgentMetricsIT {
                 List.of(new MemberHealth(
                         M1, "m1", null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null)),
                 report.node(),
-                List.of(),
-                List.of(new MemberFinding("slow-disk", List.of(M1), "message", false, null, 0, List.of())),
-                null,
+                List.of(Reason.of(DiagnosisId.SLOW_DISK, "message").withMemberIds(List.of(M1))),
                 null,
                 null,
                 null,

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
@@ -12,12 +13,14 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
 class StatusLineTest {
@@ -51,7 +54,7 @@ class StatusLineTest {
                 Samples.operation(OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, "waiting for settled");
 
         assertEquals(
-                "restart of etcd-1 7c37f7dc10558fae: verify: waiting for settled",
+                "restart of etcd-1: verify: waiting for settled",
                 StatusLine.of(healthy, Optional.of(operation), Optional.of("pending cleanup")));
     }
 
@@ -103,11 +106,14 @@ class StatusLineTest {
         UnitView unit =
                 new UnitView("etcd.service", "systemd", state, subState, "invocation-1", Samples.TIME, 42, "success");
         return new HealthReport(
-                new ClusterHealth("c1", verdict, List.of(reasons), null),
-                List.of(),
-                node(unit, Duration.ZERO),
-                null,
-                null);
+                        new ClusterHealth("c1", verdict, List.of(reasons), null),
+                        List.of(),
+                        node(unit, Duration.ZERO),
+                        null,
+                        null)
+                .withReasons(Stream.of(reasons)
+                        .map(reason -> Reason.of(DiagnosisId.MEMBER_DOWN, reason))
+                        .toList());
     }
 
     private static NodeHealth node(UnitView unit, Duration age) {

@@ -26,8 +26,8 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.testkit.Await;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -156,21 +156,22 @@ final class DiskReaderTest {
                         () -> Optional.of(member(directory)),
                         Optional::empty,
                         newReader(LockTable.system(), System::nanoTime))
-                .diagnose(evidence.observation(), evidence.context());
+                .examine(evidence.observation(), evidence.context())
+                .report();
     }
 
     /** Asserts that the given failure is the only finding and that one of its reasons starts with the given regex. */
-    private static FindingView assertFinding(DiagnosisId id, String reason, DiagnosisReport diagnosis) {
+    private static Reason assertFinding(DiagnosisId id, String reason, DiagnosisReport diagnosis) {
         assertEquals(
                 List.of(id.wireName()),
-                diagnosis.findings().stream().map(FindingView::id).toList(),
+                diagnosis.reasons().stream().map(Reason::id).toList(),
                 diagnosis::toString);
         assertTrue(
-                diagnosis.findings().stream()
-                        .flatMap(finding -> finding.reasons().stream())
+                diagnosis.reasons().stream()
+                        .flatMap(finding -> finding.details().stream())
                         .anyMatch(actual -> actual.matches(reason + ".*")),
                 diagnosis::toString);
-        return diagnosis.findings().get(0);
+        return diagnosis.reasons().get(0);
     }
 
     @Test
@@ -184,19 +185,19 @@ final class DiskReaderTest {
     @Test
     void diagnose_walBehindHighWaterMark_isRolledBack() throws IOException {
         writeWal();
-        FindingView cause = assertFinding(
+        Reason cause = assertFinding(
                 DiagnosisId.ROLLED_BACK,
                 "The WAL ends at index 20 \\(term 7\\), but had reached index 21 ",
                 diagnoseStoppedMember(LAST_INDEX + 1));
         assertEquals(RecoveryAdvice.RECOMMENDED, cause.recovery());
-        assertTrue(cause.reasons().toString().contains(" has commit index 50000."), cause::toString);
+        assertTrue(cause.details().toString().contains(" has commit index 50000."), cause::toString);
     }
 
     @Test
     void diagnose_corruptWal_reportsPosition() throws IOException {
         writeWal();
         corruptSegment(wal -> wal[new String(wal, StandardCharsets.ISO_8859_1).indexOf("key2")] ^= 1);
-        FindingView cause = assertFinding(
+        Reason cause = assertFinding(
                 DiagnosisId.WAL_CORRUPT,
                 "The WAL is corrupt: .*" + segment.getFileName() + ", offset \\d+: ",
                 diagnoseStoppedMember(LAST_INDEX));
@@ -205,7 +206,7 @@ final class DiskReaderTest {
         assertTrue(read(directory).data().isAbsent());
         assertEquals(
                 RecoveryAdvice.RECOMMENDED,
-                diagnoseStoppedMember(LAST_INDEX).findings().get(0).recovery());
+                diagnoseStoppedMember(LAST_INDEX).reasons().get(0).recovery());
     }
 
     /** Simulates a torn write, in which only the first sectors reached the disk. */
@@ -236,7 +237,7 @@ final class DiskReaderTest {
                 diagnoseStoppedMember(LAST_INDEX));
         writeWal(ClusterFixture.id(2), ClusterFixture.CLUSTER_ID);
         assertFinding(
-                DiagnosisId.MEMBER_ID_MISMATCH, "The WAL belongs to member m2 ", diagnoseStoppedMember(LAST_INDEX));
+                DiagnosisId.MEMBER_ID_MISMATCH, "The WAL belongs to member m2", diagnoseStoppedMember(LAST_INDEX));
     }
 
     @Test
@@ -290,7 +291,8 @@ final class DiskReaderTest {
                         () -> Optional.of(member),
                         Optional::empty,
                         newReader(LockTable.system(), System::nanoTime))
-                .diagnose(evidence.observation(), evidence.context());
+                .examine(evidence.observation(), evidence.context())
+                .report();
     }
 
     private static EvidenceFixture stopped() {

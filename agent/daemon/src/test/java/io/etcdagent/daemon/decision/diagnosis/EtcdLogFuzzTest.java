@@ -67,11 +67,11 @@ final class EtcdLogFuzzTest {
         lines.forEach(EtcdOutput::isReadyMessage);
         EtcdLog.parse(lines);
         EtcdLog.previousInvocationLines(lines);
-        DiagnosisReport report = FailureMatcher.of(EvidenceFixture.crashLooping(3, 2)
+        DiagnosisReport report = EvidenceFixture.diagnose(EvidenceFixture.crashLooping(3, 2)
                 .withLog(lines.toArray(String[]::new))
                 .evidence());
 
-        report.findings().forEach(finding -> assertNotEquals(RecoveryAdvice.RECOMMENDED, finding.recovery()));
+        report.reasons().forEach(finding -> assertNotEquals(RecoveryAdvice.RECOMMENDED, finding.recovery()));
         assertFalse(CONTROL_CHARACTER.matcher(report.toString()).find(), report::toString);
         assertTrue(report.logTail().stream().allMatch(line -> line.length() <= MAX_QUOTE_LENGTH));
     }

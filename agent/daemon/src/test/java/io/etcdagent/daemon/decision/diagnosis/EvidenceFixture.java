@@ -34,6 +34,7 @@ import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
+import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -140,7 +141,8 @@ public final class EvidenceFixture {
                 segments > 0 ? PRESENT : LocalData.NONE,
                 false,
                 false,
-                false);
+                false,
+                Optional.empty());
     }
 
     static DiskEvidence diskWithoutData(DirectoryState state) {
@@ -192,7 +194,8 @@ public final class EvidenceFixture {
                 lastIndex > 0 ? PRESENT : LocalData.NONE,
                 false,
                 false,
-                false));
+                false,
+                Optional.empty()));
     }
 
     public EvidenceFixture uniqueWrites(UniqueWrites.Level level) {
@@ -226,7 +229,8 @@ public final class EvidenceFixture {
                 data,
                 false,
                 corruptAlarm,
-                blank));
+                blank,
+                Optional.empty()));
     }
 
     EvidenceFixture rebuildSource(RebuildSource source) {
@@ -354,5 +358,13 @@ public final class EvidenceFixture {
                 Optional.empty(),
                 certificate.map(
                         info -> new CertificateFile(Path.of("/etc/etcd/pki/m1.pem"), List.of(info), Optional.empty())));
+    }
+
+    /** Returns the matching failures, of which the first has the plan. */
+    static DiagnosisReport diagnose(Evidence evidence) {
+        DiagnosisReport report = FailureMatcher.recommend(evidence, true).report();
+        return report.withReasons(report.reasons().stream()
+                .map(reason -> reason.withNext(reason.equals(report.reasons().get(0)) ? report.next() : List.of()))
+                .toList());
     }
 }

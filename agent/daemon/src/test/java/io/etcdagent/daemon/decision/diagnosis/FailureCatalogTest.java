@@ -7,9 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
@@ -60,14 +60,14 @@ final class FailureCatalogTest {
     @MethodSource("samples")
     void findLogMatch_sampleLine_matchesExpectedFailure(LogSample sample) {
         Optional<String> actualId = findFailureId(sample.line())
-                .or(() ->
-                        FailureMatcher.of(EvidenceFixture.crashLooping(3, 1)
+                .or(
+                        () -> EvidenceFixture.diagnose(EvidenceFixture.crashLooping(3, 1)
                                         .withLog(sample.line())
                                         .evidence())
-                                .findings()
+                                .reasons()
                                 .stream()
                                 .findFirst()
-                                .map(FindingView::id));
+                                .map(Reason::id));
         assertEquals(Optional.of(sample.id()), actualId);
     }
 

@@ -11,8 +11,8 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import java.time.Duration;
@@ -99,9 +99,9 @@ final class FailureMatcherIT {
                     unit -> unit.result() != ServiceResult.UNKNOWN);
             DiagnosisReport diagnosis = fixture.diagnose();
 
-            assertEquals(expected.wireName(), diagnosis.findings().get(0).id(), diagnosis::toString);
+            assertEquals(expected.wireName(), diagnosis.reasons().get(0).id(), diagnosis::toString);
             assertTrue(
-                    diagnosis.findings().stream()
+                    diagnosis.reasons().stream()
                             .allMatch(finding -> finding.recovery() == RecoveryAdvice.NOT_RECOMMENDED),
                     diagnosis::toString);
         }
@@ -165,21 +165,21 @@ final class FailureMatcherIT {
     }
 
     private static void assertDiagnosis(ExpectedCause expected, ExpectedOutcome outcome, DiagnosisReport diagnosis) {
-        assertFalse(diagnosis.findings().isEmpty(), () -> "no findings: " + diagnosis);
+        assertFalse(diagnosis.reasons().isEmpty(), () -> "no findings: " + diagnosis);
         // The join scenarios delete the member's data, which the diagnosis reports first, with any missing quorum.
-        FindingView first = diagnosis.findings().get(0);
-        FindingView finding = first.is(DiagnosisId.WIPED) && !expected.recoverable()
-                ? diagnosis.findings().get(diagnosis.findings().get(1).is(DiagnosisId.NO_QUORUM) ? 2 : 1)
+        Reason first = diagnosis.reasons().get(0);
+        Reason finding = first.is(DiagnosisId.WIPED) && !expected.recoverable()
+                ? diagnosis.reasons().get(diagnosis.reasons().get(1).is(DiagnosisId.NO_QUORUM) ? 2 : 1)
                 : first;
         assertEquals(expected.id().wireName(), finding.id(), diagnosis::toString);
         assertEquals(expected.recoverable(), finding.recovery() == RecoveryAdvice.RECOMMENDED, finding.id());
-        assertFalse(finding.reasons().isEmpty(), "no reasons");
-        long walFindings = diagnosis.findings().stream()
+        assertFalse(finding.details().isEmpty(), "no reasons");
+        long walFindings = diagnosis.reasons().stream()
                 .filter(other -> other.id().startsWith("wal-"))
                 .count();
         assertTrue(walFindings <= 1, () -> "the log and the disk name different causes: " + diagnosis);
         if (expected.quotesLog()) {
-            String line = Objects.requireNonNull(finding.evidence(), "no log line quoted");
+            String line = Objects.requireNonNull(finding.logLine(), "no log line quoted");
             assertTrue(outcome.outputPattern().matcher(line).find(), () -> "unexpected log line quoted: " + line);
         }
     }

@@ -60,9 +60,9 @@ import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RepairAction;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -113,7 +113,7 @@ final class FailureMatcherTest {
                 .withLog(CONFIGURING_LINE, LOADING_DATA_LINE, "panic: unrecognized error")
                 .evidence();
 
-        String report = FailureMatcher.of(evidence).findings().toString();
+        String report = EvidenceFixture.diagnose(evidence).reasons().toString();
 
         assertTrue(report.contains("db check --file '/mnt/etcd $1/member/snap/db'"), report);
         assertTrue(report.contains("Do not delete anything under '/mnt/etcd $1'"), report);
@@ -167,11 +167,11 @@ final class FailureMatcherTest {
     @ParameterizedTest
     @EnumSource(names = {"UNREACHABLE", "REFUSED", "HOST_NOT_FOUND", "CERTIFICATE_REJECTED"})
     void diagnose_memberIsCutOff_namesConnectionAndOffersNoReplacement(Symptom symptom) {
-        DiagnosisReport diagnosis = FailureMatcher.of(unresponsive(ActiveState.ACTIVATING, Duration.ofMinutes(2))
+        DiagnosisReport diagnosis = EvidenceFixture.diagnose(unresponsive(ActiveState.ACTIVATING, Duration.ofMinutes(2))
                 .cluster(cluster -> cluster.peerFails(symptom, 2, 3))
                 .evidence());
 
-        assertTrue(cause(diagnosis).diagnosis().contains("m2, m3"), diagnosis::toString);
+        assertTrue(cause(diagnosis).message().contains("m2, m3"), diagnosis::toString);
         assertEquals(RepairAction.FIX_MANUALLY, diagnosis.action());
         assertFalse(steps(diagnosis).contains("recover"), diagnosis::toString);
     }
@@ -203,25 +203,25 @@ final class FailureMatcherTest {
 
     @Test
     void diagnose_lostWrites_suggestsAcceptCommand() {
-        FindingView cause = cause(assertFindings(
+        Reason cause = cause(assertFindings(
                 List.of(LOST_WRITES),
                 healthy().cluster(cluster -> cluster.rolledBack(1).lostWrites("Writes were lost."))));
 
-        assertTrue(cause.nextSteps().get(0).text().contains("etcd-agentctl accept-rollback"), cause::toString);
+        assertTrue(cause.next().get(0).text().contains("etcd-agentctl accept-rollback"), cause::toString);
     }
 
     @Test
     void diagnose_rollbackPanic_recommendsRecovery() {
-        FindingView cause = assertRecoverable(
+        Reason cause = assertRecoverable(
                 List.of(ROLLED_BACK),
                 crashLooping(3, 2)
                         .walEndingAt(ROLLED_BACK_INDEX)
                         .withLog(SLOW_LINE, ROLLED_BACK_LINE, "goroutine 1 [running]:"));
 
-        assertEquals(ROLLED_BACK_LINE, cause.evidence());
-        assertTrue(cause.diagnosis().contains("of m1 was"), cause.diagnosis());
-        assertTrue(cause.nextSteps().toString().contains("etcd-agentctl recover"), cause::toString);
-        assertTrue(cause.avoid().contains("--force-new-cluster"), cause.avoid());
+        assertEquals(ROLLED_BACK_LINE, cause.logLine());
+        assertTrue(cause.message().contains("of m1 was"), cause.message());
+        assertTrue(cause.next().toString().contains("etcd-agentctl recover"), cause::toString);
+        assertTrue(String.valueOf(cause.caution()).contains("--force-new-cluster"), cause.caution());
     }
 
     @Test
@@ -234,9 +234,9 @@ final class FailureMatcherTest {
     /** etcd logs nothing if systemd cannot set up its process, so the diagnosis relies on the exit status. */
     @Test
     void diagnose_unitSetupFailure_namesSetting() {
-        FindingView cause = cause(assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 200)));
+        Reason cause = cause(assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 200)));
 
-        String reasons = cause.reasons().toString();
+        String reasons = cause.details().toString();
         assertTrue(reasons.matches(".*etcd.service.*WorkingDirectory=.*mkdir /var/lib/etcd-data.*"), reasons);
         assertFindings(List.of(UNIT_SETUP_FAILED), crashLooping(3, 238));
     }
@@ -292,9 +292,9 @@ final class FailureMatcherTest {
     @ParameterizedTest
     @EnumSource(names = {"EMPTY", "MISSING"})
     void diagnose_knownMemberWithoutData_isWiped(DirectoryState state) {
-        FindingView cause = assertRecoverable(List.of(WIPED), crashLooping(3, 1).disk(diskWithoutData(state)));
+        Reason cause = assertRecoverable(List.of(WIPED), crashLooping(3, 1).disk(diskWithoutData(state)));
 
-        assertTrue(cause.nextSteps().get(0).text().contains("etcd-agentctl recover"));
+        assertTrue(cause.next().get(0).text().contains("etcd-agentctl recover"));
     }
 
     @Test
@@ -309,7 +309,7 @@ final class FailureMatcherTest {
     }
 
     private static String wipedMemberSteps(EvidenceFixture fixture) {
-        return steps(FailureMatcher.of(fixture.disk(diskWithoutData(DirectoryState.EMPTY))
+        return steps(EvidenceFixture.diagnose(fixture.disk(diskWithoutData(DirectoryState.EMPTY))
                 .withLog(BOOTSTRAPPED_LINE)
                 .evidence()));
     }
@@ -331,10 +331,10 @@ final class FailureMatcherTest {
                     fixture.cluster(FailureMatcherTest::loseQuorum);
                 }
                 Evidence evidence = fixture.disk(diskWithoutData(state)).evidence();
-                DiagnosisReport diagnosis = FailureMatcher.of(evidence);
+                DiagnosisReport diagnosis = EvidenceFixture.diagnose(evidence);
 
                 // Only what systemd or etcd has stated goes first.
-                FindingView wiped = diagnosis.findings().stream()
+                Reason wiped = diagnosis.reasons().stream()
                         .dropWhile(
                                 finding -> finding.is(DiagnosisId.UNIT_SETUP_FAILED) || finding.is(SETTINGS_REJECTED))
                         .findFirst()
@@ -371,8 +371,8 @@ final class FailureMatcherTest {
     }
 
     private static String steps(DiagnosisReport diagnosis) {
-        return diagnosis.findings().stream()
-                .flatMap(finding -> finding.nextSteps().stream())
+        return diagnosis.reasons().stream()
+                .flatMap(finding -> finding.next().stream())
                 .map(NextStep::text)
                 .collect(Collectors.joining("\n"));
     }
@@ -406,8 +406,8 @@ final class FailureMatcherTest {
                 cluster -> IntStream.rangeClosed(1, 3)
                         .forEach(member -> cluster.tlsFails(member, TlsFailure.CLIENT_REJECTED)))) {
             DiagnosisReport diagnosis =
-                    FailureMatcher.of(healthy().cluster(obstacle).evidence());
-            FindingView inferred = diagnosis.findings().get(cause(diagnosis).is(DiagnosisId.TLS_REJECTED) ? 1 : 0);
+                    EvidenceFixture.diagnose(healthy().cluster(obstacle).evidence());
+            Reason inferred = diagnosis.reasons().get(cause(diagnosis).is(DiagnosisId.TLS_REJECTED) ? 1 : 0);
             assertTrue(inferred.is(QUORUM_UNKNOWN), diagnosis::toString);
             assertEquals("etcd-agent --check-config", diagnosis.next().get(0).command());
             assertFalse(steps(diagnosis).matches("(?s).*ctl (join|rebuild|recover).*"), diagnosis::toString);
@@ -426,12 +426,12 @@ final class FailureMatcherTest {
     void diagnose_exitBeforeDataOpened_isSettingsRejected(String log) {
         String[] lines = log.split("\n", -1);
 
-        FindingView cause = assertFindings(
+        Reason cause = assertFindings(
                 List.of(SETTINGS_REJECTED),
                 RecoveryAdvice.NOT_RECOMMENDED,
                 crashLooping(3, 1).withLog(lines));
 
-        assertEquals(EtcdLog.parseLine(lines[lines.length - 1]).quote(), cause.evidence());
+        assertEquals(EtcdLog.parseLine(lines[lines.length - 1]).quote(), cause.logLine());
     }
 
     @Test
@@ -469,7 +469,7 @@ final class FailureMatcherTest {
 
         assertEquals(
                 diagnosis,
-                FailureMatcher.of(
+                EvidenceFixture.diagnose(
                         fixture.preflight(PreflightFinding.Kind.NO_DATA).evidence()));
         assertTrue(steps(diagnosis).contains("ETCD_DATA_DIR"));
         assertFalse(steps(diagnosis).matches("(?s).*(chown|ctl start).*"));
@@ -548,7 +548,7 @@ final class FailureMatcherTest {
                 cause(assertFindings(
                                 List.of(SETTINGS_REJECTED),
                                 crashLooping(3, 1).withLog(versionLine, "unrecognized error", exitLine)))
-                        .evidence());
+                        .logLine());
         assertFindings(
                 List.of(UNKNOWN_ERROR), crashLooping(3, 1).withLog(versionLine, "name = m1", "unrecognized error"));
         assertFindings(
@@ -594,7 +594,7 @@ final class FailureMatcherTest {
     private static String stepsForLostDisk(Consumer<ClusterFixture> secondProblem) {
         EvidenceFixture fixture =
                 down(STOPPED_UNIT).disk(diskWithoutData(DirectoryState.EMPTY)).cluster(secondProblem);
-        return NextStep.join(cause(FailureMatcher.of(fixture.evidence())).nextSteps());
+        return NextStep.join(cause(EvidenceFixture.diagnose(fixture.evidence())).next());
     }
 
     private static void assertInOrder(String text, String... parts) {
@@ -623,9 +623,9 @@ final class FailureMatcherTest {
     void diagnose_unknownDiskState_requiresOperatorDecision() {
         EvidenceFixture unknownDisk = crashLooping(3, 2).diskUnknown().withLog(ROLLED_BACK_LINE);
 
-        FindingView cause = assertFindings(List.of(ROLLED_BACK), RecoveryAdvice.OPERATOR_DECISION, unknownDisk);
+        Reason cause = assertFindings(List.of(ROLLED_BACK), RecoveryAdvice.OPERATOR_DECISION, unknownDisk);
 
-        assertTrue(cause.reasons().toString().contains("Unconfirmed: "), cause::toString);
+        assertTrue(cause.details().toString().contains("Unconfirmed: "), cause::toString);
     }
 
     @Test
@@ -683,7 +683,7 @@ final class FailureMatcherTest {
                         .withLog(ROLLED_BACK_LINE));
 
         assertInOrder(
-                cause(diagnosis).nextSteps().toString(),
+                cause(diagnosis).next().toString(),
                 "Bring back m2",
                 "etcd-agentctl health",
                 "etcd-agentctl rebuild --dry-run");
@@ -691,11 +691,11 @@ final class FailureMatcherTest {
 
     @Test
     void nextSteps_singleMember_suggestBackupRestore() {
-        FindingView cause = cause(assertFindings(
+        Reason cause = cause(assertFindings(
                 List.of(ROLLED_BACK, NO_QUORUM),
                 crashLooping(1, 2).walEndingAt(ROLLED_BACK_INDEX).withLog(ROLLED_BACK_LINE)));
 
-        assertTrue(cause.nextSteps().toString().contains("etcd-agentctl restore "), cause::toString);
+        assertTrue(cause.next().toString().contains("etcd-agentctl restore "), cause::toString);
     }
 
     @Test
@@ -704,8 +704,7 @@ final class FailureMatcherTest {
                 List.of(NO_QUORUM),
                 healthy().cluster(cluster -> cluster.readFails(1).unreachable(2).unreachable(3)));
 
-        assertTrue(
-                cause(diagnosis).reasons().toString().contains("m2 (8000000000000002) is down"), diagnosis::toString);
+        assertTrue(cause(diagnosis).details().toString().contains("m2 is down"), diagnosis::toString);
         assertFalse(diagnosis.healthy());
     }
 
@@ -736,9 +735,9 @@ final class FailureMatcherTest {
                 List.of(NO_SPACE),
                 healthy().cluster(ClusterFixture::alarmsUnavailable).withLog(line));
         assertFindings(List.of(), healthy().withLog(line));
-        FindingView corruptAlarm =
+        Reason corruptAlarm =
                 cause(assertFindings(List.of(CORRUPT), healthy().cluster(cluster -> cluster.alarm(0, "CORRUPT"))));
-        assertTrue(corruptAlarm.reasons().toString().contains("does not report which member"), corruptAlarm::toString);
+        assertTrue(corruptAlarm.details().toString().contains("does not report which member"), corruptAlarm::toString);
     }
 
     @Test
@@ -748,7 +747,7 @@ final class FailureMatcherTest {
         assertTrue(steps(assertFindings(List.of(STRAY_MEMBER), strayMember)).contains("etcd-agentctl join"));
 
         // If the recorded cluster has no quorum, the local data may be the only usable copy.
-        DiagnosisReport diagnosis = FailureMatcher.of(
+        DiagnosisReport diagnosis = EvidenceFixture.diagnose(
                 strayMember.cluster(FailureMatcherTest::loseQuorum).evidence());
         assertEquals(CLUSTER_ID_MISMATCH.wireName(), cause(diagnosis).id());
     }
@@ -761,11 +760,10 @@ final class FailureMatcherTest {
 
     @Test
     void diagnose_rollbackOfRunningMember_isReported() {
-        FindingView cause =
-                assertRecoverable(List.of(ROLLED_BACK), healthy().cluster(cluster -> cluster.rolledBack(1)));
+        Reason cause = assertRecoverable(List.of(ROLLED_BACK), healthy().cluster(cluster -> cluster.rolledBack(1)));
 
-        assertNull(cause.evidence());
-        assertTrue(cause.reasons().contains("m1 (8000000000000001) was rolled back."), cause::toString);
+        assertNull(cause.logLine());
+        assertTrue(cause.details().contains("m1 was rolled back."), cause::toString);
         // Another member's rollback is reported by its own agent.
         assertFindings(List.of(), healthy().cluster(cluster -> cluster.rolledBack(2)));
     }
@@ -822,7 +820,7 @@ final class FailureMatcherTest {
         DiagnosisReport diagnosis =
                 assertFindings(List.of(ROLLED_BACK), crashLooping(3, 2).withLog(hostileLine));
 
-        String quotedLine = Objects.requireNonNull(cause(diagnosis).evidence());
+        String quotedLine = Objects.requireNonNull(cause(diagnosis).logLine());
         assertTrue(quotedLine.contains("tocommit(16152654) is out of range [lastIndex(16061986)]"), quotedLine);
         assertTrue(quotedLine.length() < 500, quotedLine);
         String lastLine = diagnosis.logTail().get(0);
@@ -842,27 +840,25 @@ final class FailureMatcherTest {
         return unit(ActiveState.FAILED, "failed", result, status, 0);
     }
 
-    private static FindingView cause(DiagnosisReport diagnosis) {
-        return diagnosis.findings().get(0);
+    private static Reason cause(DiagnosisReport diagnosis) {
+        return diagnosis.reasons().get(0);
     }
 
     /** Asserts the exact findings, most severe first. */
     private static DiagnosisReport assertFindings(List<DiagnosisId> ids, EvidenceFixture fixture) {
-        DiagnosisReport diagnosis = FailureMatcher.of(fixture.evidence());
+        DiagnosisReport diagnosis = EvidenceFixture.diagnose(fixture.evidence());
         assertEquals(
-                wireNames(ids),
-                diagnosis.findings().stream().map(FindingView::id).toList(),
-                diagnosis::toString);
+                wireNames(ids), diagnosis.reasons().stream().map(Reason::id).toList(), diagnosis::toString);
         return diagnosis;
     }
 
-    private static FindingView assertFindings(List<DiagnosisId> ids, RecoveryAdvice recovery, EvidenceFixture fixture) {
-        FindingView cause = cause(assertFindings(ids, fixture));
+    private static Reason assertFindings(List<DiagnosisId> ids, RecoveryAdvice recovery, EvidenceFixture fixture) {
+        Reason cause = cause(assertFindings(ids, fixture));
         assertEquals(recovery, cause.recovery(), cause::toString);
         return cause;
     }
 
-    private static FindingView assertRecoverable(List<DiagnosisId> ids, EvidenceFixture fixture) {
+    private static Reason assertRecoverable(List<DiagnosisId> ids, EvidenceFixture fixture) {
         return assertFindings(ids, RecoveryAdvice.RECOMMENDED, fixture);
     }
 

@@ -204,7 +204,7 @@ final class FaultyCluster implements AutoCloseable {
                         this::discoverMember,
                         Optional::empty,
                         new DiskReader(new CachedWalReader(LockTable.system(), System::nanoTime), System::nanoTime))
-                .diagnose(
+                .examine(
                         observation,
                         new Context(
                                 Intent.NONE,
@@ -214,7 +214,8 @@ final class FaultyCluster implements AutoCloseable {
                                 Optional.empty(),
                                 List.of(),
                                 false,
-                                Optional.empty()));
+                                Optional.empty()))
+                .report();
     }
 
     private HealthObservation observe() {

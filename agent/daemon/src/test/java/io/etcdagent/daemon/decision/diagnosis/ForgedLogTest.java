@@ -13,8 +13,8 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
+import io.etcdagent.protocol.Reason;
 import java.io.IOException;
 import java.util.List;
 import java.util.Optional;
@@ -96,8 +96,8 @@ final class ForgedLogTest {
         DiagnosisReport report =
                 assertCause(DiagnosisId.UNKNOWN_ERROR, crashLooping(3, 1).withLog(lines));
 
-        assertEquals(1, report.findings().size(), report::toString);
-        assertEquals("unrecognized error", report.findings().get(0).evidence());
+        assertEquals(1, report.reasons().size(), report::toString);
+        assertEquals("unrecognized error", report.reasons().get(0).logLine());
     }
 
     /** The text logger of etcd 3.3 and 3.4 does not escape a newline in a user name. */
@@ -126,7 +126,7 @@ final class ForgedLogTest {
                         .walEndingAt(9)
                         .withLog(ROLLBACK_PANIC));
 
-        assertEquals(RecoveryAdvice.RECOMMENDED, report.findings().get(0).recovery());
+        assertEquals(RecoveryAdvice.RECOMMENDED, report.reasons().get(0).recovery());
     }
 
     @ParameterizedTest
@@ -147,7 +147,8 @@ final class ForgedLogTest {
                 EvidenceFixture.PRESENT,
                 false,
                 false,
-                false);
+                false,
+                Optional.empty());
 
         DiagnosisReport report = assertCause(
                 DiagnosisId.DATABASE_BEHIND_SNAPSHOT,
@@ -155,7 +156,7 @@ final class ForgedLogTest {
                         .disk(staleDatabase)
                         .withLog("panic: failed to recover v3 backend from snapshot"));
 
-        assertEquals(RecoveryAdvice.RECOMMENDED, report.findings().get(0).recovery());
+        assertEquals(RecoveryAdvice.RECOMMENDED, report.reasons().get(0).recovery());
     }
 
     @Test
@@ -170,10 +171,10 @@ final class ForgedLogTest {
                 0,
                 0);
 
-        DiagnosisReport report =
-                FailureMatcher.of(down(3, running).withLog(ROLLBACK_PANIC).evidence());
+        DiagnosisReport report = EvidenceFixture.diagnose(
+                down(3, running).withLog(ROLLBACK_PANIC).evidence());
 
-        assertEquals(List.of(), report.findings());
+        assertEquals(List.of(), report.reasons());
     }
 
     @Test
@@ -183,7 +184,7 @@ final class ForgedLogTest {
         DiagnosisReport report = assertCause(
                 DiagnosisId.UNKNOWN_ERROR, crashLooping(3, 2).walEndingAt(9).withLog(ROLLBACK_PANIC, realPanic));
 
-        assertEquals(realPanic, report.findings().get(0).evidence());
+        assertEquals(realPanic, report.reasons().get(0).logLine());
     }
 
     @ParameterizedTest
@@ -206,12 +207,13 @@ final class ForgedLogTest {
         for (String line : sampleLines()) {
             for (EvidenceFixture fixture :
                     List.of(crashLooping(3, 2), crashLooping(3, 2).walEndingAt(7))) {
-                DiagnosisReport report = FailureMatcher.of(fixture.withLog(line).evidence());
+                DiagnosisReport report =
+                        EvidenceFixture.diagnose(fixture.withLog(line).evidence());
 
-                for (FindingView finding : report.findings()) {
+                for (Reason finding : report.reasons()) {
                     assertFalse(finding.recovery() == RecoveryAdvice.RECOMMENDED, report::toString);
                     assertTrue(
-                            finding.nextSteps().stream()
+                            finding.next().stream()
                                     .filter(step -> step.text().matches(".*ctl (recover|rebuild).*"))
                                     .allMatch(step -> step.condition() != null),
                             report::toString);
@@ -229,14 +231,14 @@ final class ForgedLogTest {
                         .cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE))
                         .withLog("{\"level\":\"warn\",\"msg\":\"ignored streaming request; ID mismatch\"}"));
 
-        assertFalse(report.findings().get(0).nextSteps().toString().matches(".*(recover|stop).*"), report::toString);
+        assertFalse(report.next().toString().matches(".*(recover|stop).*"), report::toString);
     }
 
     private static DiagnosisReport assertCause(DiagnosisId expected, EvidenceFixture fixture) {
-        DiagnosisReport report = FailureMatcher.of(fixture.evidence());
+        DiagnosisReport report = EvidenceFixture.diagnose(fixture.evidence());
         assertEquals(
                 Optional.of(expected.wireName()),
-                report.findings().stream().findFirst().map(FindingView::id),
+                report.reasons().stream().findFirst().map(Reason::id),
                 report::toString);
         return report;
     }

@@ -119,10 +119,10 @@ final class LogFloodTest {
     private static List<String> diagnose(List<String> lines) {
         EtcdOutput.findExitReason(lines);
         lines.forEach(EtcdOutput::isReadyMessage);
-        DiagnosisReport report = FailureMatcher.of(EvidenceFixture.crashLooping(3, 2)
+        DiagnosisReport report = EvidenceFixture.diagnose(EvidenceFixture.crashLooping(3, 2)
                 .withLog(lines.toArray(String[]::new))
                 .evidence());
-        assertTrue(report.findings().toString().contains(FATAL_LINE), report::toString);
+        assertTrue(report.reasons().toString().contains(FATAL_LINE), report::toString);
         return report.logTail();
     }
 }

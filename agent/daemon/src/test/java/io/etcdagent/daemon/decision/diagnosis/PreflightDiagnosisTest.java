@@ -1,13 +1,12 @@
 package io.etcdagent.daemon.decision.diagnosis;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RepairAction;
 import java.util.stream.Collectors;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -36,12 +35,10 @@ final class PreflightDiagnosisTest {
             fixture.disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY));
         }
 
-        DiagnosisReport report = FailureMatcher.of(fixture.preflight(kind).evidence());
+        DiagnosisReport report =
+                EvidenceFixture.diagnose(fixture.preflight(kind).evidence());
 
-        assertEquals(expected, report.findings().stream().map(FindingView::id).collect(Collectors.joining(" ")));
+        assertEquals(expected, report.reasons().stream().map(Reason::id).collect(Collectors.joining(" ")));
         assertEquals(action, report.action());
-        assertTrue(report.findings().stream()
-                .skip(1)
-                .allMatch(finding -> finding.nextSteps().isEmpty()));
     }
 }

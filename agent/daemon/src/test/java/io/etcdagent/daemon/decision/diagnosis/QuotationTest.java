@@ -12,8 +12,8 @@ import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.protocol.DiagnosisReport.FindingView;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.systemd.Journalctl.Entry;
 import java.util.Collections;
 import java.util.List;
@@ -59,23 +59,23 @@ final class QuotationTest {
         "cannot access data directory: open /var/lib/etcd/.touch, no space left on device, df -i",
         "cannot access data directory: open /var/lib/etcd/.touch, too many open files, Raise that limit",
         "failed to list data directory: open /var/lib/etcd, not a directory, namei -l /var/lib/etcd",
-        "cannot access data directory: open /var/lib/etcd/.touch, permission denied, Compare the owner",
+        "cannot access data directory: open /var/lib/etcd/.touch, permission denied, Give etcd",
         "open /etc/secret.pem, no such file or directory, Correct the certificate"
     })
     void diagnose_osError_isNamedEverywhereAndSelectsStep(String attempt, String error, String step) {
         EvidenceFixture fixture = exitedWith(attempt + ": " + error).setting("wal-dir", "/wal");
-        FindingView cause = cause(fixture);
+        Reason cause = cause(fixture);
         Assessment state = fixture.assess();
         Finding published = Finding.of(
                 Symptom.DOWN,
                 ClusterFixture.id(1),
                 new Detail.Cause(state.failure().orElseThrow(), state.osError()));
 
-        assertEquals(attempt + ": " + error, cause.evidence());
-        assertTrue(cause.diagnosis().endsWith(error + "."), cause::toString);
+        assertEquals(attempt + ": " + error, cause.logLine());
+        assertTrue(cause.message().endsWith(error + "."), cause::toString);
         assertTrue(published.describe(state.cluster()).endsWith(error));
-        assertTrue(cause.nextSteps().get(0).text().contains(step), cause::toString);
-        assertEquals(error.equals("permission denied"), cause.toString().contains("chown"));
+        assertTrue(cause.next().get(0).text().contains(step), cause::toString);
+        assertEquals(error.equals("permission denied"), cause.toString().contains("ls -lR"));
         assertOnlyQuotationHasSecret(cause);
     }
 
@@ -88,7 +88,7 @@ final class QuotationTest {
 
     @Test
     void diagnose_longError_keepsItsEnd() {
-        assertTrue(String.valueOf(cause(exitedWith("x".repeat(900) + ": cause")).evidence())
+        assertTrue(String.valueOf(cause(exitedWith("x".repeat(900) + ": cause")).logLine())
                 .endsWith(": cause"));
     }
 
@@ -100,7 +100,7 @@ final class QuotationTest {
         "timeout, code=killed ; status=15/TERM, timed out"
     })
     void diagnose_failedPreparation_namesProgram(String result, String end, String expected) {
-        FindingView cause = cause(failed(result, 0)
+        Reason cause = cause(failed(result, 0)
                 .withLog("no secret found")
                 .systemdSays(List.of(
                         command("/bin/true", "no", "code=exited ; status=0"),
@@ -109,19 +109,19 @@ final class QuotationTest {
 
         assertEquals(
                 "m1 is down because systemd cannot run etcd: ExecStartPre=/bin/false " + expected + ".",
-                cause.diagnosis());
-        assertEquals("no secret found", cause.evidence());
+                cause.message());
+        assertEquals("no secret found", cause.logLine());
         assertOnlyQuotationHasSecret(cause);
     }
 
     @Test
     void diagnose_ignoredOrEarlierFailure_isNotBlamed() {
-        FindingView cause = cause(exitedWith("bind: address already in use")
+        Reason cause = cause(exitedWith("bind: address already in use")
                 .systemdSays(
                         List.of(command("/bin/docker", "yes", "code=exited ; status=1")),
                         "etcd.service: Failed at step USER spawning /bin/etcd: No such process"));
 
-        assertEquals("m1 is down because its port is in use.", cause.diagnosis());
+        assertEquals("m1 is down because its port is in use.", cause.message());
     }
 
     @ParameterizedTest
@@ -135,7 +135,7 @@ final class QuotationTest {
         EvidenceFixture fixture = failed(result, status)
                 .systemdSays(List.of(), line, line.replace(reason, step), "Failed to start etcd.service.");
 
-        assertEquals(line, cause(fixture).evidence());
+        assertEquals(line, cause(fixture).logLine());
     }
 
     @ParameterizedTest
@@ -148,9 +148,9 @@ final class QuotationTest {
         EvidenceFixture stopped =
                 EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
 
-        assertEquals(line, cause(stopped.systemdSays(List.of(), line)).evidence());
+        assertEquals(line, cause(stopped.systemdSays(List.of(), line)).logLine());
         assertNull(cause(stopped.systemdSays(List.of(), line, "Stopped etcd.service."))
-                .evidence());
+                .logLine());
     }
 
     @ParameterizedTest
@@ -189,7 +189,7 @@ final class QuotationTest {
         "cannot fetch cluster info from peer urls, curl -k http://127.0.0.2:2380/members"
     })
     void diagnose_failedJoin_printsKnownValues(String error, String expected) {
-        String report = FailureMatcher.of(failed("exit-code", 1)
+        String report = EvidenceFixture.diagnose(failed("exit-code", 1)
                         .setting(
                                 "initial-cluster",
                                 "m1=http://127.0.0.1:2380,m2=http://127.0.0.2:2380,m3=http://u:secret@old:2380")
@@ -284,7 +284,7 @@ final class QuotationTest {
     @ParameterizedTest
     @CsvSource({
         "unit_User, 'Undo that change, and reload the unit'",
-        "unit_Environment ETCD_MAX_WALS, Compare the owner",
+        "unit_Environment ETCD_MAX_WALS, Give etcd",
         "file:ETCD_DATA_DIR, Undo that change of the owner or mode",
         "binary:, Undo that change by reinstalling"
     })
@@ -296,7 +296,7 @@ final class QuotationTest {
                 .steps();
 
         assertTrue(steps.get(0).text().startsWith(expected), steps::toString);
-        assertTrue(NextStep.join(steps).contains("chown"), steps::toString);
+        assertTrue(NextStep.join(steps).contains("ls -lR"), steps::toString);
     }
 
     @ParameterizedTest
@@ -324,8 +324,8 @@ final class QuotationTest {
         assertTrue(elsewhere.contains(expected), elsewhere);
     }
 
-    private static void assertOnlyQuotationHasSecret(FindingView cause) {
-        assertFalse((cause.diagnosis() + cause.reasons() + cause.nextSteps()).contains("secret"), cause::toString);
+    private static void assertOnlyQuotationHasSecret(Reason cause) {
+        assertFalse((cause.message() + cause.details() + cause.next()).contains("secret"), cause::toString);
     }
 
     private static String command(String path, String ignored, String end) {
@@ -342,7 +342,7 @@ final class QuotationTest {
                 .withLog("{\"level\":\"fatal\",\"msg\":\"discovery failed\",\"error\":\"" + error + "\"}");
     }
 
-    private static FindingView cause(EvidenceFixture fixture) {
-        return FailureMatcher.of(fixture.evidence()).findings().get(0);
+    private static Reason cause(EvidenceFixture fixture) {
+        return EvidenceFixture.diagnose(fixture.evidence()).reasons().get(0);
     }
 }

@@ -274,7 +274,7 @@ class RecoverGatesTest extends AbstractGatesTest {
 
     @Test
     void messages_describeLocalMember() {
-        String m1 = "m1 (8000000000000001)";
+        String m1 = "m1";
         assertMessages(localDown(), GateId.MEMBER_IDENTIFIED, "The local member " + m1 + " would be replaced.");
         assertMessages(
                 localDown().removed(1),
@@ -306,15 +306,12 @@ class RecoverGatesTest extends AbstractGatesTest {
                 ClusterFixture.withFailedLocalMember(1),
                 GateId.QUORUM_AFTER_STOP,
                 "This member is the only voter, so there is no other copy of the data to recover from.");
-        assertMessages(
-                ClusterFixture.withFailedLocalMember(2),
-                GateId.QUORUM_AFTER_STOP,
-                "m2 (8000000000000002) alone is not a quorum");
+        assertMessages(ClusterFixture.withFailedLocalMember(2), GateId.QUORUM_AFTER_STOP, "m2 alone is not a quorum");
     }
 
     @Test
     void messages_describeBlockingPeers() {
-        String m3 = "m3 (8000000000000003)";
+        String m3 = "m3";
         assertMessages(localDown().unreachable(3), GateId.QUORUM_AFTER_STOP, m3 + " is unreachable: refused.");
         assertMessages(localDown().rolledBack(3), GateId.QUORUM_AFTER_STOP, m3 + " was rolled back");
         assertMessages(

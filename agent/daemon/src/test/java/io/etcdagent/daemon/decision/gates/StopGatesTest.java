@@ -331,15 +331,14 @@ class StopGatesTest extends AbstractGatesTest {
         assertMessages(
                 threeMembers().configured(Optional.of(configured("m2", Optional.empty()))),
                 GateId.SAME_MEMBER,
-                "The member at the local endpoint is m1 (8000000000000001), but the local unit runs m2 (8000000000000002), so the safety checks would apply to the wrong member.",
+                "The member at the local endpoint is m1, but the local unit runs m2, so the safety checks would apply to the wrong member.",
                 "ETCD_AGENT_ENDPOINT");
-        assertMessages(
-                threeMembers().unreachable(2), GateId.OTHERS_HEALTHY, "m2 (8000000000000002) is unreachable: refused");
-        assertMessages(threeMembers().rolledBack(2), GateId.OTHERS_HEALTHY, "m2 (8000000000000002) was rolled back");
+        assertMessages(threeMembers().unreachable(2), GateId.OTHERS_HEALTHY, "m2 is unreachable: refused");
+        assertMessages(threeMembers().rolledBack(2), GateId.OTHERS_HEALTHY, "m2 was rolled back");
         assertMessages(
                 threeMembers().reportsLeader(2, NONE).reportsLeader(3, NONE),
                 GateId.ONE_LEADER,
-                "m2 (8000000000000002), m3 (8000000000000003) have no leader.");
+                "m2, m3 have no leader.");
         assertMessages(ClusterFixture.of(2).allowOutage(), GateId.QUORUM_AFTER_STOP, "The operator accepted an outage");
         assertMessages(
                 ClusterFixture.of(2),

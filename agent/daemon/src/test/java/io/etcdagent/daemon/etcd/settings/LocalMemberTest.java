@@ -292,7 +292,7 @@ class LocalMemberTest {
         assertEquals(Optional.empty(), member().describeNameMismatch(responder("node1")));
         assertEquals(Optional.empty(), member().describeNameMismatch(responder("")));
         assertEquals(
-                "The local member is configured as node1 (ETCD_NAME in /etc/default/etcd), but node2 (7) responds at its endpoint. Either the endpoint is wrong, or etcd was not restarted after a rename.",
+                "The local member is configured as node1 (ETCD_NAME in /etc/default/etcd), but node2 responds at its endpoint. Either the endpoint is wrong, or etcd was not restarted after a rename.",
                 member().describeNameMismatch(responder("node2")).orElse(""));
     }
 

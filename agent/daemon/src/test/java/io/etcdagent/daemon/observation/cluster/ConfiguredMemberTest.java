@@ -52,15 +52,15 @@ class ConfiguredMemberTest {
     void findIn_conflictingEntries_returnsAmbiguous() {
         assertAmbiguous("http://127.0.0.1:2380", M1_WITHOUT_ID, MEMBER_2);
         Member otherName = ClusterFixture.member(1, "m8", false);
-        assertAmbiguous("m8 (8000000000000001)", M1, MEMBER_2, otherName);
+        assertAmbiguous("m8", M1, MEMBER_2, otherName);
         assertAmbiguous("is configured with the name m1", M1, MEMBER_2, otherName);
         Member otherUrl = ClusterFixture.member(7, "m1", false);
-        assertAmbiguous("m1 (8000000000000007)", M1_WITHOUT_ID, MEMBER_2, otherUrl);
+        assertAmbiguous("m1", M1_WITHOUT_ID, MEMBER_2, otherUrl);
         assertAmbiguous("http://127.0.0.7:2380", M1_WITHOUT_ID, MEMBER_2, otherUrl);
         Member moved = new Member(id(1), "m8", List.of(peerUrl(8)), List.of(), false);
-        assertAmbiguous("m8 (8000000000000001)", M1, MEMBER_2, moved);
+        assertAmbiguous("m8", M1, MEMBER_2, moved);
         assertAmbiguous(
-                "belong to several members: m1 (8000000000000001), m2 (8000000000000002)",
+                "belong to several members: m1, m2",
                 ClusterFixture.configured("m1", Optional.of(id(1)), peerUrl(1), peerUrl(2)),
                 MEMBER_1,
                 MEMBER_2);

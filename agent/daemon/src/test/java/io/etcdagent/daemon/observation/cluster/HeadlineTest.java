@@ -14,6 +14,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView.OtherCluster;
 import io.etcdagent.daemon.observation.monitor.TestObserver;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.Observations;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
@@ -73,7 +74,7 @@ class HeadlineTest {
                 TestObserver.report(ClusterFixture.withLeader(3, 2).removed(1).cluster());
 
         assertEquals(Verdict.UNAVAILABLE, report.verdict());
-        assertTrue(HealthReport.isNodeWorse(report.cluster(), report.node()));
+        assertTrue(report.reasons().get(0).is(DiagnosisId.STALE_REPORT));
     }
 
     @Test
@@ -86,7 +87,7 @@ class HeadlineTest {
                 .cluster());
 
         assertFalse(report.node().stale());
-        assertFalse(HealthReport.isNodeWorse(report.cluster(), report.node()));
+        assertTrue(report.reasons().get(0).is(DiagnosisId.NO_QUORUM));
     }
 
     @Test
@@ -101,10 +102,7 @@ class HeadlineTest {
 
     private static void assertHeadline(String expected, ClusterView view) {
         HealthReport report = TestObserver.report(view);
-        boolean isNodeWorse = HealthReport.isNodeWorse(report.cluster(), report.node());
-        assertEquals(
-                expected,
-                (isNodeWorse ? report.node().reasons() : report.cluster().reasons()).get(0));
+        assertEquals(expected, report.reasons().get(0).message());
         assertNotEquals(Verdict.HEALTHY, report.cluster().verdict());
         assertNotEquals(Verdict.HEALTHY, report.node().verdict());
     }

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.report.TestReports;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -12,10 +13,7 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor.HealthCheckException;
-import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
-import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.Await;
@@ -70,7 +68,7 @@ class HealthMonitorIT {
                     TIMEOUT,
                     () -> {
                         assertTrue(monitor.refresh(TIMEOUT).unit().orElseThrow().isActive());
-                        return monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                        return TestReports.of(monitor.latest(), monitor.age(monitor.latest()))
                                 .node()
                                 .verdict();
                     },
@@ -82,12 +80,12 @@ class HealthMonitorIT {
                     monitor.refresh(TIMEOUT).unit().orElseThrow().activeState());
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                    TestReports.of(monitor.latest(), monitor.age(monitor.latest()))
                             .node()
                             .verdict());
             assertEquals(
                     Verdict.UNAVAILABLE,
-                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                    TestReports.of(monitor.latest(), monitor.age(monitor.latest()))
                             .cluster()
                             .verdict());
         } finally {
@@ -146,12 +144,12 @@ class HealthMonitorIT {
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
             assertEquals(
                     Verdict.UNKNOWN,
-                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                    TestReports.of(monitor.latest(), monitor.age(monitor.latest()))
                             .node()
                             .verdict());
             assertEquals(
                     Verdict.UNKNOWN,
-                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                    TestReports.of(monitor.latest(), monitor.age(monitor.latest()))
                             .cluster()
                             .verdict());
             HealthCheckException timeout =
@@ -196,14 +194,14 @@ class HealthMonitorIT {
                         assertEquals(
                                 Optional.of("systemctl timed out after 5 s"),
                                 monitor.refresh(TIMEOUT).unitFailure().map(UnitException::getMessage));
-                        return monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                        return TestReports.of(monitor.latest(), monitor.age(monitor.latest()))
                                 .cluster()
                                 .verdict();
                     },
                     Verdict.HEALTHY::equals);
             assertEquals(
                     Verdict.DEGRADED,
-                    monitor.report(monitor.latest(), AdditionalReasons.NONE)
+                    TestReports.of(monitor.latest(), monitor.age(monitor.latest()))
                             .node()
                             .verdict());
         }
@@ -285,10 +283,8 @@ class HealthMonitorIT {
     }
 
     private HealthMonitor monitor(TestObserver observer, EtcdUnit unit, Duration interval) {
-        NodeIdentity identity =
-                new NodeIdentity("host1", "test", "etcd.service", "child-process", new UnitSpelling("etcd.service"));
-        return new HealthMonitor(
-                observer.probe(), unit, new Verdicts(identity, Duration.ofSeconds(30)), interval, new SystemTime());
+
+        return new HealthMonitor(observer.probe(), unit, interval, new SystemTime());
     }
 
     private static EtcdUnit unit() {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.observation.monitor;
 
+import io.etcdagent.daemon.decision.report.TestReports;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.net.Network;
@@ -8,12 +9,9 @@ import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.DataLoss;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
 import io.etcdagent.daemon.observation.probe.AddressProbe;
 import io.etcdagent.daemon.observation.probe.ClusterProbe;
 import io.etcdagent.daemon.observation.probe.MemberCache;
-import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.testkit.Await;
@@ -74,15 +72,10 @@ public final class TestObserver implements AutoCloseable {
 
     /** Returns the health report for the view, with an unknown unit state. */
     public static HealthReport report(ClusterView view) {
-        return new Verdicts(
-                        new NodeIdentity(
-                                "host1", "test", "etcd.service", "child-process", new UnitSpelling("etcd.service")),
-                        Duration.ofSeconds(30))
-                .report(
-                        new HealthObservation(
-                                view, Optional.empty(), Optional.of(new UnitException("not queried")), Instant.EPOCH),
-                        Duration.ZERO,
-                        AdditionalReasons.NONE);
+        return TestReports.of(
+                new HealthObservation(
+                        view, Optional.empty(), Optional.of(new UnitException("not queried")), Instant.EPOCH),
+                Duration.ZERO);
     }
 
     @Override

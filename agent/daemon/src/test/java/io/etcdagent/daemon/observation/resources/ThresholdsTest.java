@@ -160,17 +160,13 @@ class ThresholdsTest {
                         Check.FRAGMENTATION,
                         node().dbSize(2, 400 * MIB, 100 * MIB),
                         WARNING,
-                        "75% on m2 (8000000000000002): 300.0 MiB of 400.0 MiB"),
+                        "75% on m2: 300.0 MiB of 400.0 MiB"),
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
                 // etcd 3.3 always reports dbSizeInUse as 0.
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 0), OK, "No member reports"),
                 checkCase(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
-                checkCase(
-                        Check.RAFT_LAG,
-                        node().applied(2, 5000, 3999),
-                        WARNING,
-                        "1001 entries, on m2 (8000000000000002)"),
+                checkCase(Check.RAFT_LAG, node().applied(2, 5000, 3999), WARNING, "1001 entries, on m2"),
                 // Learners are excluded.
                 checkCase(Check.RAFT_LAG, node().learner(4).applied(4, 5000, 10), OK, "0 entries"));
     }

@@ -58,8 +58,7 @@ final class RolloutPlannerTest {
     @Test
     void planMembers_unknownMember_isRefused() {
         assertEquals(
-                List.of("No member is named 'm9'. Members: m1 (8000000000000001), m2 (8000000000000002), m3"
-                        + " (8000000000000003), m4 (8000000000000004)."),
+                List.of("No member is named 'm9'. Members: m1, m2, m3" + " (8000000000000003), m4."),
                 refusalDetails(List.of("m9")));
     }
 

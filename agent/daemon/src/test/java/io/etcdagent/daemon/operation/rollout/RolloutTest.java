@@ -162,8 +162,7 @@ final class RolloutTest {
         Rollout reconciled = initial.reconcile(expandedCluster, NOW);
 
         assertEquals(
-                List.of("name-77 (77) joined the cluster during the rollout and is not included (detected at " + NOW
-                        + ")."),
+                List.of("name-77 joined the cluster during the rollout and is not included (detected at " + NOW + ")."),
                 reconciled.view().notes());
         assertEquals(initial.view().members(), reconciled.view().members());
         assertEquals(reconciled, reconciled.reconcile(expandedCluster, "later"));

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.api;
+package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
@@ -11,6 +11,7 @@ import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
@@ -37,13 +38,12 @@ final class ClusterChecks {
             return Optional.empty();
         }
         return Optional.of(CheckView.warning(
-                "backup-schedule",
+                DiagnosisId.BACKUP_SCHEDULE,
                 "No backup is scheduled.",
                 Backups.BACKUP_RATIONALE,
                 NextStep.at(
                         Place.EVERY_HOST,
-                        "Set ETCD_AGENT_BACKUP_INTERVAL in /etc/default/etcd-agent to 6h, or to off if you have your"
-                                + " own backups. To apply it",
+                        "Set ETCD_AGENT_BACKUP_INTERVAL in /etc/default/etcd-agent to 6h, or to off if you have your own backups. To apply it",
                         ControlAgent.RESTART)));
     }
 
@@ -73,7 +73,7 @@ final class ClusterChecks {
                             .with("member", "promote", learner.id().hex())));
         }
         return Optional.of(CheckView.warning(
-                "voters",
+                DiagnosisId.VOTERS,
                 message + ".",
                 "Two voters lose the quorum if either one fails.",
                 spelling.spell(steps).toArray(NextStep[]::new)));

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.observation.monitor;
+package io.etcdagent.daemon.decision.report;
 
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
@@ -16,12 +16,9 @@ import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Durations;
-import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.time.Instant;
@@ -30,7 +27,6 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -77,8 +73,6 @@ final class IncidentDetector {
         }
     }
 
-    private final Verdicts verdicts;
-
     /** When each member was last under maintenance, by name, because a new member's record does not have its ID. */
     private final Map<String, Long> maintenanceNanos = new HashMap<>();
 
@@ -90,10 +84,6 @@ final class IncidentDetector {
     private @Nullable HealthObservation previous;
     private OperationKind maintenanceKind = OperationKind.STOP;
     private Phase maintenancePhase = Phase.STOPPED;
-
-    IncidentDetector(Verdicts verdicts) {
-        this.verdicts = verdicts;
-    }
 
     /** Forgets the leader and the recent elections, so that the next leader counts as the first. */
     void forgetLeader() {
@@ -113,7 +103,7 @@ final class IncidentDetector {
     }
 
     /** Processes a health check, and returns what is wrong. */
-    List<Condition> detect(HealthObservation observation) {
+    List<Condition> detect(HealthObservation observation, Concerns concerns) {
         boolean first = previous == null;
         HealthObservation before = previous == null ? observation : previous;
         previous = observation;
@@ -130,7 +120,10 @@ final class IncidentDetector {
         }
         trackLeader(observation);
 
-        HealthReport report = verdicts.report(observation, Duration.ZERO, Verdicts.AdditionalReasons.NONE);
+        Verdict verdict = Verdicts.cluster(view, concerns).verdict();
+        List<Concern> causes = concerns.all().stream()
+                .filter(concern -> concern.rank().harm() != Rank.Harm.NONE && concern.id() != DiagnosisId.MAINTENANCE)
+                .toList();
         List<Member> planned = members.stream()
                 .filter(member ->
                         isSince(maintenanceNanos, member, before.cluster().observedAtNanos()))
@@ -140,12 +133,12 @@ final class IncidentDetector {
                 && before.unit().isPresent()
                 && observation.unit().get().restarts() > before.unit().get().restarts();
         List<Condition> conditions = new ArrayList<>();
-        if (report.cluster().verdict() == Verdict.UNAVAILABLE) {
-            conditions.add(noQuorum(view, report, planned));
+        if (verdict == Verdict.UNAVAILABLE) {
+            conditions.add(noQuorum(view, causes, planned));
         }
         for (Member member : members) {
             if (!view.isServing(member) || (restarted && view.isLocal(member))) {
-                Condition down = memberDown(member, view, report, planned.contains(member));
+                Condition down = memberDown(member, view, causes, planned.contains(member));
                 // On a busy host, the first request of a JVM can time out while it loads its classes.
                 conditions.add(
                         first && view.isLocal(member) && view.liveness(member) != Liveness.DEAD
@@ -154,7 +147,17 @@ final class IncidentDetector {
             }
         }
         boolean outage = conditions.stream().anyMatch(condition -> !condition.explained());
-        findDegradation(view, report)
+        causes.stream()
+                .filter(concern -> verdict == Verdict.UNKNOWN || isDegradation(concern, members, view))
+                .findFirst()
+                .map(concern -> toCause(
+                        members.stream()
+                                .filter(concern::isAbout)
+                                .map(Member::name)
+                                .sorted()
+                                .toList(),
+                        Stream.of(concern),
+                        view))
                 .ifPresent(cause -> conditions.add(new Condition(
                         IncidentKind.DEGRADED,
                         cause,
@@ -163,7 +166,7 @@ final class IncidentDetector {
         return conditions;
     }
 
-    private Condition noQuorum(ClusterView view, HealthReport report, List<Member> planned) {
+    private Condition noQuorum(ClusterView view, List<Concern> causes, List<Member> planned) {
         List<Member> voters = view.members().orElseThrow().voters();
         List<String> silent = voters.stream()
                 .filter(voter -> view.status(voter.id()).isEmpty())
@@ -173,24 +176,19 @@ final class IncidentDetector {
         // One or two voters cannot spare any. After a planned reboot, the agent may start before the network.
         boolean expected = (voters.size() <= 2 && planned.stream().anyMatch(voters::contains))
                 || (leadership == null && planned.stream().anyMatch(view::isLocal));
-        Cause cause = explain(silent, report.reasons().stream(), view.findings(), view);
+        Cause cause = toCause(silent, causes.stream(), view);
         return new Condition(IncidentKind.NO_QUORUM, cause, MIN_READ_OUTAGE, expected);
     }
 
-    private Condition memberDown(Member member, ClusterView view, HealthReport report, boolean planned) {
+    private Condition memberDown(Member member, ClusterView view, List<Concern> causes, boolean planned) {
         boolean exited = view.liveness(member) == Liveness.DEAD || view.isServing(member);
         // If no majority responds, this host may be the one that is cut off.
         boolean failed = exited
                 || (view.status(member.id()).isEmpty()
                         && 2 * view.statusByMember().size()
                                 > view.observations().size());
-        Cause cause = explain(
-                List.of(view.name(member)),
-                report.reasons().stream()
-                        .filter(reason ->
-                                reason.memberIds().contains(member.id().hex())),
-                view.findingsAbout(member),
-                view);
+        Cause cause =
+                toCause(List.of(view.name(member)), causes.stream().filter(concern -> concern.isAbout(member)), view);
         if (failed && cause.diagnosis() == null) {
             cause = new Cause(cause.members(), cause.message(), exited ? Certainty.EXITED : Certainty.INFERRED, null);
         }
@@ -215,64 +213,35 @@ final class IncidentDetector {
         return new Condition(IncidentKind.MEMBER_DOWN, cause, failed ? Duration.ZERO : MIN_READ_OUTAGE, explained);
     }
 
-    /** Returns the first reason as a cause, without its log line, which not every role may read. */
-    private static Cause explain(
-            List<String> members, Stream<Reason> reasons, List<Finding> findings, ClusterView view) {
-        Reason reason = reasons.findFirst().orElse(null);
-        if (reason == null) {
+    /** Returns the first concern as a cause. A finding is in the words that all hosts have, without its age or a log line. */
+    private static Cause toCause(List<String> members, Stream<Concern> concerns, ClusterView view) {
+        Concern concern = concerns.findFirst().orElse(null);
+        if (concern == null) {
             return new Cause(members, "The cause is unknown.", Certainty.SYMPTOM, null);
         }
-        if (!reason.is(ReasonKind.FINDING) || findings.isEmpty()) {
-            Certainty certainty =
-                    reason.is(ReasonKind.QUORUM) && !members.isEmpty() ? Certainty.INFERRED : Certainty.SYMPTOM;
-            return new Cause(members, reason.message(), certainty, null);
+        Finding finding = concern.finding().orElse(null);
+        String message = finding == null ? concern.reason().message() : finding.describe(view) + ".";
+        if ((finding != null && finding.is(Symptom.Category.FAULT))
+                || concern.rank().basis() != Rank.Basis.INFERRED) {
+            return new Cause(members, message, Certainty.DIAGNOSED, concern.id().wireName());
         }
-        // The reason would also say how many seconds ago the finding was reported.
-        return findings.stream()
-                .filter(finding -> isDiagnosis(finding, view))
-                .findFirst()
-                .map(finding -> new Cause(
-                        members,
-                        finding.describe(view) + ".",
-                        Certainty.DIAGNOSED,
-                        finding.id().wireName()))
-                .orElseGet(() -> new Cause(members, findings.get(0).describe(view) + ".", Certainty.INFERRED, null));
+        boolean inferred = finding != null || (concern.id() == DiagnosisId.NO_QUORUM && !members.isEmpty());
+        return new Cause(members, message, inferred ? Certainty.INFERRED : Certainty.SYMPTOM, null);
     }
 
-    /** Returns false for what is only a suspect, such as a change. */
-    private static boolean isDiagnosis(Finding finding, ClusterView view) {
-        Rank rank = finding.rank(view);
-        return finding.is(Symptom.Category.FAULT)
-                || (rank.harm() != Rank.Harm.NONE && rank.basis().compareTo(Rank.Basis.STATED) <= 0);
-    }
-
-    /** Returns a problem other than an outage. Mixed versions and members that are being added are planned. */
-    private Optional<Cause> findDegradation(ClusterView view, HealthReport report) {
+    /** Returns whether this is an unplanned problem other than an outage. */
+    private boolean isDegradation(Concern concern, List<Member> members, ClusterView view) {
+        if (concern.finding().isEmpty()) {
+            return switch (concern.id()) {
+                case TWO_CLUSTERS, OTHER_CLUSTER, LOST_WRITES, ROLLED_BACK, NO_SPACE, CORRUPT -> true;
+                default -> Warnings.isAboutHost(concern.id());
+            };
+        }
         long since = view.observedAtNanos() - MEASUREMENT_DELAY.toNanos();
-        List<Finding> findings = view.findings().stream()
-                .filter(finding ->
-                        finding.rank(view).harm() != Rank.Harm.NONE && !REPETITIONS.contains(finding.symptom()))
-                .filter(finding -> finding.suspects(view).stream()
-                        .flatMap(id -> view.find(id).stream())
-                        .noneMatch(member -> isSince(maintenanceNanos, member, since)))
-                .toList();
-        for (Reason reason : report.reasons()) {
-            if (report.cluster().verdict() == Verdict.UNKNOWN
-                    || reason.is(ReasonKind.OTHER_CLUSTER)
-                    || reason.is(ReasonKind.LOST_WRITES)
-                    || (reason.is(ReasonKind.ALARM) && !view.alarms().isEmpty())
-                    || (reason.is(ReasonKind.FINDING) && !findings.isEmpty())
-                    || view.rolledBackMembers().keySet().stream()
-                            .anyMatch(id -> reason.memberIds().contains(id.hex()))) {
-                List<String> names = report.members().stream()
-                        .filter(member -> reason.memberIds().contains(member.id()))
-                        .map(HealthReport.MemberHealth::name)
-                        .sorted()
-                        .toList();
-                return Optional.of(explain(names, Stream.of(reason), findings, view));
-            }
-        }
-        return Optional.empty();
+        return REPETITIONS.stream().noneMatch(concern::has)
+                && members.stream()
+                        .filter(concern::isAbout)
+                        .noneMatch(member -> isSince(maintenanceNanos, member, since));
     }
 
     /** Notes a new term. Only serving voters count, because a member that is cut off raises its term to no effect. */

@@ -1,7 +1,9 @@
-package io.etcdagent.daemon.api;
+package io.etcdagent.daemon.health;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.api.Samples;
+import io.etcdagent.daemon.decision.report.PlannedWork;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
@@ -21,15 +23,15 @@ import org.junit.jupiter.api.Test;
 class HealthReportsTest {
 
     private static final Duration STALE_AFTER = Duration.ofSeconds(20);
-    private static final String DETAILS =
-            " (since 2026-11-23T03:00:00Z, operation op-1, phase stop, requested by uid 0, reason: a new disk)."
-                    + " Other restarts are blocked until the member is healthy again. ";
+    private static final String DETAILS = " (since 2026-11-23T03:00:00Z, reason: a new disk). ";
 
     private static Optional<String> reason(State state, Duration age, String... failure) {
-        return HealthReports.disruptionReason(
-                new CachedDisruption(state, age, Stream.of(failure).findFirst()),
-                ClusterView.builder().build(),
-                STALE_AFTER);
+        return PlannedWork.describe(
+                        new CachedDisruption(state, age, Stream.of(failure).findFirst()),
+                        Optional.empty(),
+                        ClusterView.builder().build(),
+                        STALE_AFTER)
+                .map(concern -> concern.reason().message());
     }
 
     private static void assertReason(String expected, State state, Duration age, String... failure) {
@@ -56,13 +58,8 @@ class HealthReportsTest {
     @Test
     void disruptionReason_recordPresent_namesCause() {
         assertReason(
-                "node2 (c029) on host2 is under maintenance" + DETAILS.stripTrailing(),
-                present(OperationKind.STOP),
-                Duration.ZERO);
-        assertReason(
-                "node2 (c029) on host2 is under maintenance" + DETAILS + "A restart is in progress.",
-                present(OperationKind.RESTART),
-                Duration.ZERO);
+                "node2 is under maintenance" + DETAILS.stripTrailing(), present(OperationKind.STOP), Duration.ZERO);
+        assertReason("node2 is restarting" + DETAILS.stripTrailing(), present(OperationKind.RESTART), Duration.ZERO);
         assertReason(
                 "A member may be down for maintenance. Unsupported version 2.",
                 new State.Unsupported("Unsupported version 2"),
@@ -72,7 +69,7 @@ class HealthReportsTest {
     @Test
     void disruptionReason_readFailed_reportsAge() {
         assertReason(
-                "node2 (c029) on host2 is under maintenance" + DETAILS
+                "node2 is under maintenance" + DETAILS
                         + "Read timed out. The disruption record was last read 90 s ago.",
                 present(OperationKind.STOP),
                 Duration.ofSeconds(90),

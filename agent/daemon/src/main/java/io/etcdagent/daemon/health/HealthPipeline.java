@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.api;
+package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
@@ -6,6 +6,7 @@ import io.etcdagent.daemon.decision.diagnosis.EvidenceMonitor;
 import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
+import io.etcdagent.daemon.decision.report.Concerns;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
@@ -16,7 +17,6 @@ import io.etcdagent.daemon.observation.history.DivergenceDetector;
 import io.etcdagent.daemon.observation.history.RecentEvents;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor;
-import io.etcdagent.daemon.observation.monitor.IncidentHistory;
 import io.etcdagent.daemon.observation.network.ConnectionProbe;
 import io.etcdagent.daemon.observation.network.LinkProbe;
 import io.etcdagent.daemon.observation.network.OwnAddresses;
@@ -42,7 +42,7 @@ public record HealthPipeline(
         OwnAddresses addresses,
         LinkProbe links,
         RecentEvents events,
-        IncidentHistory incidents,
+        HealthReports reports,
         NodeMonitor node,
         PreflightMonitor preflight,
         EvidenceMonitor evidence,
@@ -80,8 +80,11 @@ public record HealthPipeline(
         preflight.onHealthCheck(view, unit);
         HealthObservation result = probed.withCluster(guard.track(view, disruption()));
         diagnoses.onHealthCheck(result, intent);
-        List<Finding> cause = diagnoses.findCause(result, intent).stream().toList();
-        incidents.onHealthCheck(result.withCluster(result.cluster().withFindings(cause)), disruption());
+
+        // What is wrong, the worst first?
+        Concerns concerns = reports.concerns(result, diagnoses.findLatest(result, intent));
+        reports.warnings().update(result.cluster(), concerns);
+        reports.incidents().onHealthCheck(result, concerns, disruption());
         return result;
     }
 

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.api;
+package io.etcdagent.daemon.health;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -6,15 +6,15 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.observation.cluster.Finding;
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.daemon.observation.resources.HostWarning;
+import io.etcdagent.daemon.host.time.SystemTime;
+import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.WireEnum;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -33,22 +33,19 @@ class WarningsTest {
                 ClusterFixture.id(number).hex(), "forged", "forged", "1", "now", null, settings, List.of(warnings));
     }
 
-    private static List<String> describe(ClusterFixture cluster, String localCheck, AgentView... agents) {
-        return PublishedWarnings.describe(
-                        List.of(agents), cluster.cluster(), List.of(CheckView.warning(localCheck, "", "")))
-                .stream()
-                .map(Reason::message)
-                .toList();
+    private static List<String> describe(ClusterFixture cluster, AgentView... agents) {
+        return new WarningExchange(new SystemTime())
+                .describe(List.of(agents), cluster.cluster()).stream()
+                        .map(concern -> concern.reason().message())
+                        .toList();
     }
 
-    @ParameterizedTest
-    @EnumSource(HostWarning.class)
-    void describe_sameWarningOnAllHosts_isOneLineAboutTheOthers(HostWarning warning) {
-        String id = warning.wireName();
-        List<String> lines =
-                describe(ClusterFixture.of(3), "", agent(3, UNSET, id, id), agent(2, UNSET, id), agent(1, UNSET, id));
-        assertEquals(List.of("On m2, m3, " + warning.summary() + ". Run health there."), lines);
-        assertTrue(("Warning: " + lines.get(0)).length() <= 80, lines::toString);
+    @Test
+    void describe_sameWarningOnAllHosts_namesTheOthers() {
+        String id = "fsync-latency";
+        assertEquals(
+                List.of("WAL syncs are slow on m2.", "WAL syncs are slow on m3."),
+                describe(ClusterFixture.of(3), agent(3, UNSET, id), agent(2, UNSET, id), agent(1, UNSET, id)));
     }
 
     @Test
@@ -57,18 +54,15 @@ class WarningsTest {
                 List.of(),
                 describe(
                         ClusterFixture.of(3).unreachable(3),
-                        "",
-                        agent(2, UNSET, "run-this"),
+                        agent(2, UNSET, "run-this", "rolled-back"),
                         agent(3, UNSET, "preflight"),
                         agent(9, UNSET, "preflight")));
     }
 
-    @Test
-    void describe_saidByFindingOrClusterWideCheck_isNotRepeated() {
-        ClusterFixture cluster = ClusterFixture.of(3).finding(Finding.of(Symptom.DISK_FREE, ClusterFixture.id(2)));
-        assertEquals(List.of(), describe(cluster, "v2-data", agent(2, UNSET, "disk-free", "v2-data")));
-        assertEquals(
-                1, describe(cluster, "disk-free", agent(3, UNSET, "disk-free")).size());
+    @ParameterizedTest
+    @EnumSource
+    void check_hasDiagnosisId(Check check) {
+        assertTrue(WireEnum.find(DiagnosisId.values(), check.id()).isPresent());
     }
 
     private static boolean lacksSchedule(AgentView... agents) {

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.observation.monitor;
+package io.etcdagent.daemon.decision.report;
 
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static io.etcdagent.protocol.Verdict.DEGRADED;
@@ -16,17 +16,14 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
-import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.daemon.observation.cluster.Rank;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.time.Instant;
@@ -45,11 +42,6 @@ class VerdictsTest {
     private static final String M3 = "m3";
     private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
     private static final Duration RECENT_AGE = Duration.ofSeconds(1);
-    private static final NodeIdentity NODE =
-            new NodeIdentity("host1", "0.1.0", "etcd.service", "systemd", new UnitSpelling("etcd.service"));
-
-    private final Verdicts verdicts = new Verdicts(NODE, Duration.ofSeconds(30));
-
     /** A cluster state, its expected verdicts, and one expected reason. */
     record Case(ClusterFixture fixture, Verdict cluster, Verdict node, String reason) {
         @Override
@@ -79,11 +71,11 @@ class VerdictsTest {
                 degraded(ClusterFixture.of(2).voter(3, "m2").absent(3), "--replace 8000000000000003"),
                 degraded(ClusterFixture.of(2).voter(3, "$(reboot)").absent(3), "etcd-agentctl remove 8000000000000003"),
                 degraded(threeMembers().readFails(2), M2 + " cannot serve linearizable reads: timed out."),
-                degraded(threeMembers().rolledBack(2), "m2 (8000000000000002) was rolled back."),
-                degraded(threeMembers().rolledBack(2).unreachable(2), "m2 (8000000000000002) was rolled back."),
+                degraded(threeMembers().rolledBack(2), "m2 was rolled back."),
+                degraded(threeMembers().rolledBack(2).unreachable(2), "m2 was rolled back."),
                 degraded(threeMembers().rolledBack(2).unreachable(2), M2 + " is unreachable: refused."),
                 degraded(threeMembers().rolledBack(2), "run on m2: etcd-agentctl health"),
-                new Case(threeMembers().rolledBack(1), DEGRADED, UNAVAILABLE, "m1 (8000000000000001) was rolled back"),
+                new Case(threeMembers().rolledBack(1), DEGRADED, UNAVAILABLE, "m1 was rolled back"),
                 // Any member may hold the last copy of the lost writes. This node is still serving.
                 new Case(lostWrites, DEGRADED, DEGRADED, "The cluster has lost writes."),
                 // A single voter that serves reads proves a quorum, even if others are unreachable or rolled back.
@@ -144,13 +136,13 @@ class VerdictsTest {
     }
 
     private @Nullable FailureTolerance tolerance(ClusterFixture fixture) {
-        return verdicts.cluster(fixture.cluster(), AdditionalReasons.NONE).failureTolerance();
+        return TestReports.of(fixture.observation(), RECENT_AGE).cluster().failureTolerance();
     }
 
     @ParameterizedTest
     @MethodSource("cases")
     void report_problem_returnsVerdictsAndReason(Case testCase) {
-        HealthReport report = verdicts.report(testCase.fixture().observation(), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report = TestReports.of(testCase.fixture().observation(), RECENT_AGE);
         assertEquals(testCase.cluster(), report.cluster().verdict());
         assertEquals(testCase.node(), report.node().verdict(), report.node()::toString);
         assertEquals(
@@ -168,8 +160,8 @@ class VerdictsTest {
 
     @Test
     void report_mixedVersions_hasNoCommandInItsReason() {
-        List<String> reasons = verdicts.cluster(
-                        threeMembers().version(2, "3.6.1").cluster(), AdditionalReasons.NONE)
+        List<String> reasons = TestReports.of(threeMembers().version(2, "3.6.1").observation(), RECENT_AGE)
+                .cluster()
                 .reasons();
 
         assertEquals(
@@ -180,7 +172,7 @@ class VerdictsTest {
 
     @Test
     void report_healthyCluster_hasNoReasons() {
-        HealthReport report = verdicts.report(threeMembers().observation(), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report = TestReports.of(threeMembers().observation(), RECENT_AGE);
         assertEquals(HEALTHY, report.cluster().verdict());
         assertEquals(List.of(), report.cluster().reasons());
         assertEquals(HEALTHY, report.node().verdict());
@@ -214,15 +206,15 @@ class VerdictsTest {
     }
 
     private List<MemberVerdict> verdicts(ClusterFixture fixture) {
-        return verdicts.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE).members().stream()
+        return TestReports.of(fixture.observation(), RECENT_AGE).members().stream()
                 .map(MemberHealth::verdict)
                 .toList();
     }
 
     @Test
     void report_noMemberList_isUnknown() {
-        HealthReport report = verdicts.report(
-                HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report =
+                TestReports.of(HealthObservation.unknown(Instant.EPOCH, 0, "not checked yet"), RECENT_AGE);
         assertEquals(Verdict.UNKNOWN, report.cluster().verdict());
         assertEquals(Verdict.UNKNOWN, report.node().verdict());
         assertEquals(List.of(), report.members());
@@ -232,23 +224,18 @@ class VerdictsTest {
     @Test
     void report_oldObservation_isStale() {
         HealthObservation observation = threeMembers().observation();
-        assertFalse(verdicts.report(observation, Duration.ofSeconds(30), AdditionalReasons.NONE)
-                .node()
-                .stale());
-        HealthReport staleReport = verdicts.report(observation, Duration.ofSeconds(31), AdditionalReasons.NONE);
+        assertFalse(TestReports.of(observation, Duration.ofSeconds(30)).node().stale());
+        HealthReport staleReport = TestReports.of(observation, Duration.ofSeconds(31));
         assertTrue(staleReport.node().stale());
         assertEquals(31_000, staleReport.node().ageMillis());
         assertEquals(DEGRADED, staleReport.node().verdict());
 
         HealthObservation withOldList =
                 threeMembers().listAge(Duration.ofSeconds(90)).observation();
-        assertFalse(
-                verdicts.report(withOldList, RECENT_AGE, AdditionalReasons.NONE)
-                        .node()
-                        .stale(),
-                "the observation itself is recent");
-        assertTrue(verdicts.members(withOldList, RECENT_AGE).stale());
-        assertEquals(91_000, verdicts.members(withOldList, RECENT_AGE).ageMillis());
+        assertFalse(TestReports.of(withOldList, RECENT_AGE).node().stale(), "the observation itself is recent");
+        assertTrue(TestReports.VERDICTS.members(withOldList, RECENT_AGE).stale());
+        assertEquals(
+                91_000, TestReports.VERDICTS.members(withOldList, RECENT_AGE).ageMillis());
     }
 
     @Test
@@ -257,7 +244,7 @@ class VerdictsTest {
                 ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, ServiceResult.EXIT_CODE, 1, 0);
         assertNode(
                 DEGRADED,
-                "etcd.service has failed (Result: exit-code).",
+                "etcd serves, but was started outside its unit. etcd.service has failed (Result: exit-code).",
                 threeMembers().unit(Optional.of(failed)));
         assertNode(
                 DEGRADED,
@@ -267,7 +254,7 @@ class VerdictsTest {
     }
 
     private void assertNode(Verdict verdict, String reason, ClusterFixture fixture) {
-        HealthReport report = verdicts.report(fixture.observation(), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report = TestReports.of(fixture.observation(), RECENT_AGE);
         assertEquals(HEALTHY, report.cluster().verdict(), report.cluster()::toString);
         assertEquals(verdict, report.node().verdict());
         assertEquals(1, report.node().reasons().size(), report.node()::toString);
@@ -279,26 +266,21 @@ class VerdictsTest {
         HealthObservation healthy = threeMembers().observation();
         HealthObservation degraded = threeMembers().unreachable(2).observation();
 
-        assertTrue(verdicts.report(healthy, Duration.ofSeconds(40), AdditionalReasons.NONE)
-                .node()
-                .stale());
-        assertFalse(verdicts.report(degraded, Duration.ofSeconds(40), AdditionalReasons.NONE)
-                .node()
-                .stale());
-        assertTrue(verdicts.report(degraded, Duration.ofSeconds(61), AdditionalReasons.NONE)
-                .node()
-                .stale());
+        assertTrue(TestReports.of(healthy, Duration.ofSeconds(40)).node().stale());
+        assertFalse(TestReports.of(degraded, Duration.ofSeconds(40)).node().stale());
+        assertTrue(TestReports.of(degraded, Duration.ofSeconds(61)).node().stale());
     }
 
     @Test
     void report_additionalReasons_degradeButNeverImproveVerdicts() {
-        AdditionalReasons additional = new AdditionalReasons(
-                Optional.of(Reason.problem(ReasonKind.MAINTENANCE, "m2 is stopped for maintenance.")),
-                List.of(Reason.problem(ReasonKind.CHECK, "The disk is full.")),
-                Optional.empty(),
+        Concerns.Inputs additional = new Concerns.Inputs(
+                Optional.of(
+                        Concern.of(DiagnosisId.MAINTENANCE, Rank.Harm.IMPAIRMENT, "m2 is stopped for maintenance.")),
+                List.of(Concern.of(DiagnosisId.DISK_FREE, Rank.Harm.IMPAIRMENT, "The disk is full.")),
+                List.of(),
                 false,
                 false);
-        HealthReport degraded = verdicts.report(threeMembers().observation(), RECENT_AGE, additional);
+        HealthReport degraded = TestReports.of(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(
                 List.of("m2 is stopped for maintenance."), degraded.cluster().reasons());
@@ -309,7 +291,7 @@ class VerdictsTest {
         for (HealthObservation observation : List.of(
                 threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
             Verdict expected = observation.equals(unknown) ? Verdict.UNKNOWN : UNAVAILABLE;
-            HealthReport unavailable = verdicts.report(observation, RECENT_AGE, additional);
+            HealthReport unavailable = TestReports.of(observation, RECENT_AGE, additional);
             assertEquals(expected, unavailable.cluster().verdict());
             assertTrue(
                     unavailable.cluster().reasons().contains("m2 is stopped for maintenance."),
@@ -321,8 +303,8 @@ class VerdictsTest {
 
     @Test
     void report_clusterMismatch_makesNodeUnavailable() {
-        HealthReport report = verdicts.report(
-                threeMembers().servedBy(id(9), OTHER_CLUSTER).observation(), RECENT_AGE, AdditionalReasons.NONE);
+        HealthReport report =
+                TestReports.of(threeMembers().servedBy(id(9), OTHER_CLUSTER).observation(), RECENT_AGE);
         String clusterId = ClusterFixture.CLUSTER_ID.hex();
         assertEquals(UNAVAILABLE, report.node().verdict());
         assertEquals(DEGRADED, report.cluster().verdict());

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.api;
+package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.decision.assessment.LocalIdentity;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;

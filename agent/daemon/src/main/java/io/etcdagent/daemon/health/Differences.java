@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.api;
+package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
@@ -64,6 +64,7 @@ public final class Differences {
     public Differences(AgentRegistry registry, SharedState etcd, Keys keys) {
         this.registry = registry;
         etcd.addListener(keys.agents(), () -> outdated.set(true));
+        etcd.addListener(keys.agents(), etcd::pollNow);
         etcd.addPollTask(this::refresh);
     }
 

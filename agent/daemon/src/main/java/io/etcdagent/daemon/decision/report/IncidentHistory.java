@@ -1,6 +1,7 @@
-package io.etcdagent.daemon.observation.monitor;
+package io.etcdagent.daemon.decision.report;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.decision.report.IncidentDetector.Election;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
@@ -17,13 +18,14 @@ import io.etcdagent.daemon.observation.history.IncidentTracker.Cause;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Entry;
-import io.etcdagent.daemon.observation.monitor.IncidentDetector.Election;
+import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Verdict;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -83,6 +85,7 @@ public final class IncidentHistory {
     private final IncidentTracker tracker;
     private final RestoreWindow restore;
     private final List<Election> elections = new ArrayList<>();
+    private @Nullable List<String> lastLogged;
     private String localName;
     private boolean localMaintenance;
     private boolean pausedSinceCheck;
@@ -100,7 +103,7 @@ public final class IncidentHistory {
         this.flushInterval = healthInterval.dividedBy(2);
         this.time = time;
         Optional<SavedIncidents> saved = file.read(content -> content);
-        detector = new IncidentDetector(new Verdicts(node, healthInterval));
+        detector = new IncidentDetector();
         tracker = new IncidentTracker(saved.map(SavedIncidents::incidents).orElse(List.of()), time.now(), time.nanos());
         restore = new RestoreWindow(tracker);
         localName = saved.map(SavedIncidents::member).orElse(node.host());
@@ -169,10 +172,12 @@ public final class IncidentHistory {
     }
 
     /** Records a health check. Does not block. */
-    public synchronized void onHealthCheck(HealthObservation observation, CachedDisruption.State disruption) {
+    public synchronized void onHealthCheck(
+            HealthObservation observation, Concerns concerns, CachedDisruption.State disruption) {
         ClusterView view = observation.cluster();
         localName =
                 view.localMember().filter(Member::isStarted).map(Member::name).orElse(localName);
+        logIfChanged(view, concerns);
         onDisruption(disruption);
         detectPause();
         if (pausedSinceCheck) {
@@ -181,7 +186,7 @@ public final class IncidentHistory {
             return;
         }
         Instant probedAt = time.now().minusNanos(time.nanos() - view.observedAtNanos());
-        List<Condition> conditions = detector.detect(observation);
+        List<Condition> conditions = detector.detect(observation, concerns);
         if (restore.isOpen()) {
             detector.forgetLeader();
         }
@@ -190,6 +195,23 @@ public final class IncidentHistory {
         }
         restore.onHealthCheck(view, conditions.stream().allMatch(Condition::explained));
         elections.addAll(detector.takeElections(view));
+    }
+
+    /** Logs the cluster's health unless only its messages have changed, which contain timings. */
+    private void logIfChanged(ClusterView view, Concerns concerns) {
+        List<String> subjects = concerns.cluster().stream()
+                .map(concern -> concern.reason().id() + concern.reason().memberIds())
+                .toList();
+        if (subjects.equals(lastLogged)) {
+            return;
+        }
+        lastLogged = subjects;
+        ClusterHealth health = Verdicts.cluster(view, concerns);
+        if (health.verdict() == Verdict.HEALTHY) {
+            log.info("The cluster is healthy");
+        } else {
+            log.warn("The cluster is {}: {}", health.verdict().wireName(), String.join(" ", health.reasons()));
+        }
     }
 
     private void detectPause() {

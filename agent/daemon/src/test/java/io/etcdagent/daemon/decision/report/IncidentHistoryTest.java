@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.observation.monitor;
+package io.etcdagent.daemon.decision.report;
 
 import static io.etcdagent.daemon.testing.Observations.id;
 import static io.etcdagent.daemon.testing.Observations.partitioned;
@@ -136,7 +136,8 @@ class IncidentHistoryTest {
                     .findings(findings)
                     .observedAtNanos(time.nanos())
                     .build();
-            history.onHealthCheck(new HealthObservation(view, Optional.of(unit), Optional.empty(), time.now()), record);
+            HealthObservation checked = new HealthObservation(view, Optional.of(unit), Optional.empty(), time.now());
+            history.onHealthCheck(checked, Concerns.of(checked, TestReports.VERDICTS.node(), TestReports.NONE), record);
         }
     }
 

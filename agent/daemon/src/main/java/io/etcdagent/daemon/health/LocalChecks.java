@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.api;
+package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.decision.preflight.PreflightMonitor;

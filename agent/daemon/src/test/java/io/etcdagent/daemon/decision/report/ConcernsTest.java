@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.observation.monitor;
+package io.etcdagent.daemon.decision.report;
 
 import static io.etcdagent.daemon.testing.ClusterFixture.id;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -9,28 +9,25 @@ import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Liveness;
-import io.etcdagent.daemon.observation.cluster.NodeIdentity;
+import io.etcdagent.daemon.observation.cluster.Rank;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.daemon.observation.monitor.Verdicts.AdditionalReasons;
-import io.etcdagent.daemon.observation.monitor.Verdicts.Diagnosis;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.ReasonKind;
 import io.etcdagent.protocol.Step;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests which cause leads, which evidence joins it, and what is left out. The local member is m1. */
-class RankedReasonsTest {
-    private static final NodeIdentity NODE =
-            new NodeIdentity("host1", "test", "etcd.service", "systemd", ClusterFixture.SPELLING);
+class ConcernsTest {
     private static final Finding.Source REPORTED = new Finding.Source(Optional.of(Duration.ofSeconds(4)), false);
 
     private static Finding connection(Symptom symptom, int from, int to) {
@@ -43,17 +40,15 @@ class RankedReasonsTest {
                         new Finding.Clues(List.of(ConfigItem.setting(flag)), List.of("It differs."), Optional.empty()));
     }
 
-    private static AdditionalReasons diagnosed(DiagnosisId id, boolean suspectsChange) {
-        Diagnosis diagnosis = new Diagnosis(
-                id, Reason.problem(ReasonKind.DIAGNOSIS, "Diagnosed.").about(List.of(id(1).hex())));
-        return new AdditionalReasons(Optional.empty(), List.of(), Optional.of(diagnosis), suspectsChange, false);
+    private static Concerns.Inputs diagnosed(DiagnosisId id, boolean suspectsChange) {
+        Concern diagnosis = Concern.of(id, Rank.Harm.OUTAGE, "Diagnosed.").about(List.of(id(1)));
+        return new Concerns.Inputs(Optional.empty(), List.of(), List.of(diagnosis), suspectsChange, false);
     }
 
-    private static List<Reason> problems(ClusterFixture fixture, AdditionalReasons additional) {
-        return new Verdicts(NODE, Duration.ofMinutes(1))
-                .report(fixture.observation(), Duration.ZERO, additional).reasons().stream()
-                        .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
-                        .toList();
+    private static List<Reason> problems(ClusterFixture fixture, Concerns.Inputs additional) {
+        return TestReports.of(fixture.observation(), Duration.ZERO, additional).reasons().stream()
+                .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
+                .toList();
     }
 
     private static void assertProblems(List<Reason> problems, String... parts) {
@@ -72,7 +67,7 @@ class RankedReasonsTest {
                     .finding(connection(probe, 2, 3).from(REPORTED))
                     .finding(Finding.of(Symptom.OPEN_FILES, id(3)).from(REPORTED));
 
-            assertProblems(problems(fixture, AdditionalReasons.NONE), "m3 is out of file descriptors");
+            assertProblems(problems(fixture, TestReports.NONE), "m3 is out of file descriptors");
             assertEquals(Symptom.OPEN_FILES, fixture.cluster().findings().get(0).symptom());
         }
     }
@@ -81,14 +76,14 @@ class RankedReasonsTest {
     void report_statedFaultOfServingMember_followsMemberThatIsDown() {
         ClusterFixture fixture = ClusterFixture.of(3).unreachable(2).peerFails(Symptom.CERTIFICATE_NAMES, 3);
 
-        assertProblems(problems(fixture, AdditionalReasons.NONE), "m2 is unreachable", "certificate of m3");
+        assertProblems(problems(fixture, TestReports.NONE), "m2 is unreachable", "certificate of m3");
     }
 
     @Test
     void report_alarm_precedesMemberThatIsDown() {
         ClusterFixture fixture = ClusterFixture.of(3).unreachable(2).alarm(1, "NOSPACE");
 
-        assertProblems(problems(fixture, AdditionalReasons.NONE), "NOSPACE", "m2 is unreachable");
+        assertProblems(problems(fixture, TestReports.NONE), "NOSPACE", "m2 is unreachable");
     }
 
     @Test
@@ -103,7 +98,7 @@ class RankedReasonsTest {
                 .finding(rejection)
                 .finding(connection(Symptom.CERTIFICATE_REJECTED, 3, 1).from(REPORTED));
 
-        List<Reason> problems = problems(fixture, AdditionalReasons.NONE);
+        List<Reason> problems = problems(fixture, TestReports.NONE);
 
         assertProblems(problems, "certificate of m3 is rejected", "they come from 10.0.0.103");
         assertEquals("rejected connection", problems.get(0).logLine());
@@ -113,9 +108,9 @@ class RankedReasonsTest {
     void report_rejectedClient_joinsNoUnrelatedCause() {
         Finding rejection = Finding.of(Symptom.REJECTS_CONNECTIONS, id(1), new Detail.Rejections(9, Rejection.EXPIRED));
 
-        assertProblems(problems(ClusterFixture.of(3).finding(rejection), AdditionalReasons.NONE));
+        assertProblems(problems(ClusterFixture.of(3).finding(rejection), TestReports.NONE));
         assertProblems(
-                problems(ClusterFixture.of(3).unreachable(3).finding(rejection), AdditionalReasons.NONE),
+                problems(ClusterFixture.of(3).unreachable(3).finding(rejection), TestReports.NONE),
                 "m3 is unreachable");
     }
 
@@ -142,7 +137,7 @@ class RankedReasonsTest {
 
         assertProblems(problems(down, diagnosed(DiagnosisId.PORT_IN_USE, false)), "Diagnosed", "no quorum");
         assertProblems(problems(down, diagnosed(DiagnosisId.WIPED, false)), "no quorum", "Diagnosed");
-        assertProblems(problems(slow, AdditionalReasons.NONE), "no quorum", "is slow");
+        assertProblems(problems(slow, TestReports.NONE), "no quorum", "is slow");
     }
 
     @Test
@@ -150,7 +145,7 @@ class RankedReasonsTest {
         ClusterFixture fixture =
                 ClusterFixture.of(3).readFails(1).readFails(2).readFails(3).peerFails(Symptom.UNREACHABLE, 2, 3);
 
-        assertProblems(problems(fixture, AdditionalReasons.NONE), "do not get through");
+        assertProblems(problems(fixture, TestReports.NONE), "do not get through");
     }
 
     @ParameterizedTest
@@ -163,5 +158,25 @@ class RankedReasonsTest {
                 Optional.empty());
 
         assertEquals(blames, steps.toString().contains("firewall"), steps::toString);
+    }
+
+    @Test
+    void report_warningThatAProblemSays_isNotRepeated() {
+        ClusterFixture fixture =
+                ClusterFixture.of(3).finding(Finding.of(Symptom.SLOW_DISK, id(2), new Detail.Millis(300)));
+        List<Concern> warnings = Stream.of(id(2), id(3))
+                .map(member -> Concern.of(DiagnosisId.FSYNC_LATENCY, Rank.Harm.NONE, "Slow.")
+                        .about(List.of(member)))
+                .toList();
+        HealthReport report = TestReports.of(
+                fixture.observation(),
+                Duration.ZERO,
+                new Concerns.Inputs(Optional.empty(), warnings, List.of(), false, false));
+        assertEquals(
+                List.of(List.of(id(3).hex())),
+                report.reasons().stream()
+                        .filter(reason -> reason.is(Reason.Impact.WARNING))
+                        .map(Reason::memberIds)
+                        .toList());
     }
 }

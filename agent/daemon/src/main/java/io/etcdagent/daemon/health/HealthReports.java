@@ -1,0 +1,227 @@
+package io.etcdagent.daemon.health;
+
+import io.etcdagent.daemon.decision.advice.FindingSteps;
+import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
+import io.etcdagent.daemon.decision.diagnosis.Recommendation;
+import io.etcdagent.daemon.decision.report.Concern;
+import io.etcdagent.daemon.decision.report.Concerns;
+import io.etcdagent.daemon.decision.report.IncidentHistory;
+import io.etcdagent.daemon.decision.report.PlannedWork;
+import io.etcdagent.daemon.decision.report.Verdicts;
+import io.etcdagent.daemon.decision.report.Warnings;
+import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.Rank.Harm;
+import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.observation.monitor.ClusterAccess;
+import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
+import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.engine.Operations;
+import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.protocol.Action.ControlAgent;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.Verdict;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Stream;
+
+/**
+ * Builds the health report for one health check: its verdicts and plan, the checks of this host, and what the agents
+ * are doing. Never blocks.
+ *
+ * @param staleAfter how long a cached "no disruption record" result remains valid while reads fail
+ */
+public record HealthReports(
+        ClusterAccess cluster,
+        DiagnosisMonitor diagnoses,
+        LocalChecks localChecks,
+        Differences differences,
+        WarningExchange warnings,
+        AgentProblems agentProblems,
+        OtherClusterDetector otherClusters,
+        Operations operations,
+        Rollouts rollouts,
+        IncidentHistory incidents,
+        Verdicts verdicts,
+        Spelling spelling,
+        Duration staleAfter) {
+
+    /** Reports a health check with the last diagnosis that still holds, if any. */
+    public HealthReport of(HealthObservation observation) {
+        return of(observation, diagnoses.findCurrent(observation, operations.intent()));
+    }
+
+    public HealthReport of(HealthObservation observation, Optional<Recommendation> diagnosed) {
+        ClusterView view = observation.cluster();
+        List<CheckView> checks = checks(view);
+        Concerns concerns = concerns(observation, diagnosed, checks).withSteps(concern -> remedy(concern, view));
+        HealthReport report = verdicts.report(
+                        observation,
+                        cluster.health().age(observation),
+                        concerns,
+                        diagnosed.map(found -> found.report().reasons()).orElse(List.of()))
+                .withOperation(operations.current().orElse(null))
+                .withDisruption(record().map(StoredDisruption::toView).orElse(null))
+                .withRollout(rollouts.active().orElse(null))
+                // The list has another cluster as a problem.
+                .withChecks(Stream.concat(checks.stream(), otherClusters.check().stream())
+                        .toList())
+                .withLastIncident(incidents.last().orElse(null));
+        List<NextStep> plan = report.verdict() == Verdict.HEALTHY && diagnosed.isEmpty()
+                ? List.of()
+                : recommend(observation, diagnosed).nextSteps();
+        return report.withNext(
+                Stream.concat(nextSteps(report, plan).stream(), stepsOf(operations.pendingWork()).stream())
+                        .toList());
+    }
+
+    /** Returns what is wrong, without the steps that are costly to spell. */
+    public Concerns concerns(HealthObservation observation, Optional<Recommendation> diagnosed) {
+        return concerns(observation, diagnosed, checks(observation.cluster()));
+    }
+
+    private Concerns concerns(
+            HealthObservation observation, Optional<Recommendation> diagnosed, List<CheckView> checks) {
+        ClusterView view = observation.cluster();
+        // A running operation knows why its member is down.
+        List<Concern> diagnosis = diagnosed
+                .filter(found -> operations.current().isEmpty())
+                .map(Concerns::describe)
+                .orElse(List.of());
+        List<Concern> others = new ArrayList<>();
+        // A diagnosis says what keeps the agent out, and includes what the preflight has found.
+        boolean shutOut = !diagnosis.isEmpty() && view.quorum() == Quorum.UNKNOWN;
+        boolean blocked = !diagnosis.isEmpty()
+                && !localChecks.preflight().latestReport().restartBlockers().isEmpty();
+        for (Notice problem : agentProblems.find(view, spelling)) {
+            others.add(Concern.of(DiagnosisId.AGENT_SETUP, Harm.IMPAIRMENT, problem.summary())
+                    .local()
+                    .withSteps(problem.next())
+                    .consequenceIf(shutOut));
+        }
+        checks.stream()
+                .flatMap(check -> Warnings.of(check, view).stream())
+                .forEach(check -> others.add(check.consequenceIf(blocked && check.id() == DiagnosisId.PREFLIGHT)));
+        describePendingWork(view).ifPresent(others::add);
+        others.addAll(warnings.describe(differences.agents(), view));
+        Optional<RolloutView> rollout = rollouts.active();
+        rollout.flatMap(PlannedWork::describePause).ifPresent(others::add);
+        boolean suspectsChange = view.findings().stream().anyMatch(finding -> finding.symptom() == Symptom.CHANGED)
+                && recommend(observation, diagnosed).plan().suspectsChange();
+        boolean upgrading = rollout.filter(
+                        active -> active.kind() == RolloutKind.UPGRADE && active.state() == RolloutState.RUNNING)
+                .isPresent();
+        Optional<Concern> maintenance =
+                PlannedWork.describe(cluster.sharedState().disruption(), rollout, view, staleAfter);
+        return Concerns.of(
+                observation,
+                verdicts.node(),
+                new Concerns.Inputs(maintenance, others, diagnosis, suspectsChange, upgrading));
+    }
+
+    private List<CheckView> checks(ClusterView view) {
+        List<CheckView> checks = new ArrayList<>(localChecks.latest());
+        // An operation that replaces a member leaves two voters for a while, and during a rollout, the hosts differ.
+        if (cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Absent
+                && operations.current().isEmpty()) {
+            ClusterChecks.voters(view, agentProblems.identity().settings(), spelling)
+                    .ifPresent(checks::add);
+        }
+        ClusterChecks.backupSchedule(differences.agents(), view).ifPresent(checks::add);
+        if (rollouts.active().isEmpty()) {
+            Differences.compare(differences.agents(), view).ifPresent(checks::add);
+        }
+        return checks;
+    }
+
+    private Optional<StoredDisruption> record() {
+        return cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Present present
+                ? Optional.of(present.stored())
+                : Optional.empty();
+    }
+
+    /**
+     * Warns of pending work or a rollout error. Omits what the problems already say: why the member is unknown, and that
+     * nothing can be read without a quorum. The warning about a stop or a reboot only repeats its disruption record.
+     */
+    private Optional<Concern> describePendingWork(ClusterView view) {
+        PendingWork pending = operations.pendingWork();
+        Optional<String> message = pending instanceof PendingWork.None || pending instanceof PendingWork.MemberUnknown
+                ? rollouts.lastError().filter(error -> view.quorum() == Quorum.SERVING)
+                : Optional.of(
+                        new Notice(pending.notice().summary(), pending.notice().details(), List.of()).text());
+        boolean repeated = pending instanceof PendingWork.Maintenance
+                && record().filter(stored -> stored.disruption().kind().needsExplicitStart())
+                        .isPresent();
+        return message.map(text ->
+                Concern.of(DiagnosisId.PENDING_WORK, Harm.NONE, text).local().consequenceIf(repeated));
+    }
+
+    /** Returns the steps of a concern that the planner does not attend to. */
+    private List<NextStep> remedy(Concern concern, ClusterView view) {
+        Optional<LocalMember> settings = agentProblems.identity().settings();
+        if (concern.id() == DiagnosisId.MIXED_VERSIONS && rollouts.active().isEmpty()) {
+            return spelling.spell(FindingSteps.alignVersions(view, settings));
+        }
+        return concern.finding()
+                .filter(finding -> concern.rank().harm() == Harm.NONE)
+                .map(finding -> spelling.spell(FindingSteps.of(finding, view, spelling.supervisor(), settings)))
+                .orElse(concern.reason().next());
+    }
+
+    /**
+     * Returns the steps of the pending work that the plan does not cover, as alternatives. The planner decides how a
+     * maintenance ends. The notice also answers refused requests, where it may refer to this very report.
+     */
+    static List<NextStep> stepsOf(PendingWork pending) {
+        if (pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance) {
+            return List.of();
+        }
+        return pending.notice().next().stream()
+                .filter(step -> !step.where().isHere() || !(step.is(Show.CAUSE) || step.is(Show.PROGRESS)))
+                .map(NextStep::optional)
+                .toList();
+    }
+
+    private Recommendation recommend(HealthObservation observation, Optional<Recommendation> diagnosed) {
+        return diagnosed.orElseGet(() -> diagnoses.recommend(observation, operations.intent(), Optional.empty()));
+    }
+
+    /** Selects the plan for etcd, or else the steps of the first problem that has any. */
+    private static List<NextStep> nextSteps(HealthReport report, List<NextStep> plan) {
+        if (report.node().stale()) {
+            return List.of(
+                    NextStep.here("To read the agent's log", ControlAgent.LOG_TAIL),
+                    NextStep.here("To restart the agent", ControlAgent.RESTART));
+        }
+        List<Reason> problems = report.reasons().stream()
+                .filter(reason -> reason.is(Reason.Impact.PROBLEM))
+                .toList();
+        List<NextStep> remedy = problems.stream()
+                .map(Reason::next)
+                .filter(steps -> !steps.isEmpty())
+                .findFirst()
+                .orElse(List.of());
+        // The planner knows nothing of a rollout, or of an etcd outside its unit.
+        boolean suffices = !remedy.isEmpty()
+                && problems.stream()
+                        .allMatch(reason -> reason.is(DiagnosisId.MAINTENANCE) || reason.is(DiagnosisId.UNIT_STATE));
+        return plan.isEmpty() || suffices ? remedy : plan;
+    }
+}

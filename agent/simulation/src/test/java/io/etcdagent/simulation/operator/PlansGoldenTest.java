@@ -1,0 +1,54 @@
+package io.etcdagent.simulation.operator;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.core.Ways;
+import io.etcdagent.daemon.decision.advice.RepairPlannerTest;
+import io.etcdagent.protocol.NextStep;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/**
+ * Keeps every plan of the planner's enumeration as it is printed, for proofreading. Run with {@code -Dgolden.write} to
+ * update the file.
+ */
+@Tag("ci")
+class PlansGoldenTest {
+    private static final Path FILE = Path.of("src/test/resources/plans.txt");
+
+    @Test
+    void plans_areThoseThatWereProofread() throws IOException {
+        Set<String> screens = new TreeSet<>();
+        RepairPlannerTest.enumeratePlans()
+                .forEach((spelling, plans) -> plans.stream()
+                        .filter(plan -> !plan.isEmpty())
+                        .forEach(plan -> screens.add(format(spelling.spell(plan)))));
+        String text = String.join("\n", screens);
+
+        if (System.getProperty("golden.write") != null) {
+            Files.writeString(FILE, text);
+        }
+        assertEquals(Files.readString(FILE), text, "run with -Dgolden.write, and read the difference aloud");
+    }
+
+    private static String format(List<NextStep> plan) {
+        List<NextStep> shown = Ways.select(plan);
+        assertEquals(plan.get(0), shown.get(0));
+        assertTrue(Ways.split(shown).size() <= 2, plan::toString);
+        List<String> lines = new ArrayList<>(NoticeLayout.formatNextSteps(shown, 80));
+        lines.addAll(shown.size() < plan.size() ? List.of("Other ways:") : List.of());
+        plan.stream()
+                .filter(step -> !shown.contains(step))
+                .forEach(step -> lines.addAll(NoticeLayout.formatStep(step, 80)));
+        return String.join("\n", lines) + "\n";
+    }
+}

@@ -1,0 +1,184 @@
+# shellcheck shell=bash
+# Host scenarios in which the first screen must have the decisive word, and its steps must work as printed. Sourced after
+# evidence.sh. Needs three hosts. The comments name public reports of each incident.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+scenario_cause_is_planned_work() {
+    local rollout
+    expected_down=("${cluster_hosts[@]}")
+    assert make_leader host1 || return 1
+    ctl host1 rolling-restart -y --settle 8s >/dev/null &
+    rollout=$!
+    shows_first_screen host1 'is restarting (rolling restart, 1 of 3).' || return 1
+    assert [ -z "$(grep -E '[0-9a-f]{8}|pid' <<<"$output")" ] || return 1
+    run_printed_step host1 'rollout watch' || return 1
+    assert wait "$rollout"
+}
+
+scenario_cause_of_warnings_is_cured() {
+    assert create_operator || return 1
+    assert on_host host2 systemctl disable -q etcd || return 1
+    assert stop_agent host3 || return 1
+    shows_first_screen host2 'The agent is not running on host3.' || return 1
+    run_printed_step host2 || return 1
+    assert await_idle_cluster || return 1
+    shows_first_screen host1 '): etcd will not start at boot on host2.' || return 1
+    assert exits_with 0 on_all_hosts health || return 1
+    log "$output"
+    assert is_one_screen || return 1
+    run_printed_step host1 || return 1
+    assert exits_with 0 ctl host2 health || return 1
+    assert exits_with 0 ctl host1 health || return 1
+    assert output_lacks 'at boot'
+}
+
+scenario_cause_is_lost_execute_permission() {
+    assert make_leader host1 || return 1
+    assert await 120 has_last_good host3 || return 1
+    assert on_host host3 chmod 0644 /usr/bin/etcd || return 1
+    assert restart_etcd_at_once host3 || return 1
+    shows_first_screen host3 'permissions of /usr/bin/etcd (owned by 0:0 with mode 0755)' || return 1
+    assert on_host host3 chmod 0755 /usr/bin/etcd || return 1
+    run_printed_step host3 'etcd-agentctl start' || return 1
+    ends_incident
+}
+
+scenario_cause_is_wrong_owner() {
+    assert make_leader host1 || return 1
+    assert on_host host3 sh -c "systemctl stop etcd; chown -R root $(data_directory)/member/wal; systemctl start --no-block etcd" || return 1
+    shows_first_screen host3 'member/wal is root' || return 1
+    run_printed_step host3 || return 1
+    follow_advice host3 health || return 1
+    ends_incident
+}
+
+scenario_cause_is_start_by_hand() {
+    assert make_leader host1 || return 1
+    assert on_host host3 systemctl stop etcd || return 1
+    assert on_host host3 systemd-run -q --unit by-hand --uid etcd -p EnvironmentFile="$(settings_file)" -E ETCD_DATA_DIR="$(data_directory)" etcd || return 1
+    shows_first_screen host3 'was started outside its unit' || return 1
+    assert restart_etcd_at_once host3 || return 1
+    shows_first_screen host3 'was started outside its unit. etcd.service has failed' || return 1
+    assert on_host host3 systemctl stop by-hand || return 1
+    run_printed_step host3 'etcd-agentctl start' || return 1
+    ends_incident
+}
+
+scenario_cause_is_certificate_without_client_auth() {
+    local ssl
+    ssl=$(host_root host3)/etc/ssl/etcd/ssl
+    assert make_leader host1 || return 1
+    openssl req -new -key "$ssl/member-host3-key.pem" -subj /CN=host3 |
+        openssl x509 -req -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" -days 30 -out "$ssl/member-host3.pem" \
+            -extfile <(printf 'subjectAltName=IP:%s,IP:127.0.0.1\nextendedKeyUsage=serverAuth\n' "$(host_address host3)") 2>/dev/null || return 1
+    assert restart_etcd_at_once host3 || return 1
+    shows_first_screen host3 'clientAuth' || return 1
+    shows_first_screen host1 'host3: etcd-agent' || return 1
+    assert output_lacks network || return 1
+    assert copy_certificate host3 host3 || return 1
+    ends_incident
+}
+
+# kubernetes-sigs/kubespray#10441
+scenario_cause_is_other_authority() {
+    local ca
+    ca=$(host_root host3)/etc/ssl/etcd/ssl/ca.pem
+    assert make_leader host1 || return 1
+    assert other_ca || return 1
+    assert forget_setup host3 || return 1
+    ca_directory=$ca_directory/other assert reissue_certificate host3 30 || return 1
+    cat "$ca_directory/other/ca.pem" >"$ca"
+    assert restart_etcd_at_once host3 || return 1
+    assert start_agent host3 || return 1
+    shows_first_screen host1 "Install the cluster's CA file" || return 1
+    shows_first_screen host3 "Install the cluster's CA file" || return 1
+    assert copy_certificate host3 host3 || return 1
+    shows_first_screen host3 'ca.pem differs from the CA file of the other members' || return 1
+    cat "$ca_directory/ca.pem" >"$ca"
+    ends_incident
+}
+
+# andrewrothstein/ansible-etcd_cluster#20
+scenario_cause_is_start_timeout() {
+    assert make_leader host1 || return 1
+    assert forget_setup host3 || return 1
+    start_with_drop_in '[Service]' TimeoutStartSec=3 CPUQuota=1% TimeoutStopSec=1 Restart=always RestartSec=2 || return 1
+    assert start_agent host3 || return 1
+    shows_first_screen host1 'its start timed out' || return 1
+    shows_first_screen host3 'aise TimeoutStartSec=' || return 1
+    # Every phase of the loop has the same cause.
+    for _ in $(seq 15); do assert first_screen_mentions host3 'its start timed out' || fail "$output" || return 1; done
+    assert add_drop_in host3 etcd.service '[Service]' TimeoutStartSec=90 Restart=always || return 1
+    ends_incident
+}
+
+# etcd-io/etcd#13136
+scenario_cause_is_forked_log() {
+    local name
+    assert start_from 3.6 || return 1
+    assert make_leader host1 || return 1
+    assert for_each_host stop_agent || return 1
+    for name in host1 host2; do assert copy_running_disk "$name" || return 1; done
+    assert write_keys host1 /only-on-host3 15 || return 1
+    assert await 30 has_keys host3 /only-on-host3/ 15 || return 1
+    assert on_host host3 systemctl stop etcd || return 1
+    for name in host1 host2; do assert kill_etcd "$name" || return 1; done
+    for name in host1 host2; do assert replace_directory "$name" /var/lib/etcd /var/lib/old-disk || return 1; done
+    for name in host1 host2; do assert queue_etcd_start "$name" || return 1; done
+    assert await 60 member_is_healthy host1 || return 1
+    assert write_keys host1 /new 200 || return 1
+    assert queue_etcd_start host3 || return 1
+    assert for_each_host start_agent || return 1
+    shows_first_screen host3 'may have writes that the cluster lacks' || return 1
+    assert exits_with 0 on_host host3 sh -c "$(grep -o 'etcd-agentctl db keys.*' <<<"$output")" || return 1
+    assert output_contains /only-on-host3/15 || return 1
+    shows_first_screen host1 'may have writes that the cluster lacks' || return 1
+    shows_first_screen host3 'etcd-agentctl recover' || return 1
+    consent=host3 run_printed_step host3 'etcd-agentctl recover' || return 1
+    assert restore_cluster_state
+}
+
+scenario_cause_is_restore_by_hand() {
+    local name
+    assert start_from 3.6 || return 1
+    assert etcdctl_with_long_timeout host1 snapshot save "$hosts_work/snapshot.db" >/dev/null || return 1
+    assert for_each_host kill_etcd || return 1
+    assert for_each_host restore_with_new_token || return 1
+    shows_first_screen host1 'degraded: etcd serves, but was restored or recreated' || return 1
+    assert output_lacks unreachable || return 1
+    consent=host1,host2,host3 run_printed_step host1 || return 1
+    assert restore_cluster_state
+}
+
+# kubernetes-sigs/kubespray#6488
+scenario_cause_is_firewall_at_first_start() {
+    assert for_each_host reset_etcd_host || return 1
+    assert for_each_host reject_both_ports || return 1
+    assert for_each_host queue_etcd_start || return 1
+    assert for_each_host start_agent || return 1
+    shows_first_screen host1 '2380 in the firewalls' || return 1
+    assert output_lacks rebuild || return 1
+    assert for_each_host flush_firewall || return 1
+    ends_with_new_cluster
+}
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+# Stops the agent, and makes it as ignorant of the last working setup as one that is installed afterward.
+forget_setup() { on_host "$1" sh -ec 'systemctl stop etcd-agent; rm -f /var/lib/etcd-agent/last-good.json'; }
+
+copy_running_disk() {
+    on_host "$1" sh -ec 'systemctl kill -s STOP etcd; cp -a --sparse=always /var/lib/etcd /var/lib/old-disk; systemctl kill -s CONT etcd'
+}
+
+restore_with_new_token() {
+    cp "$hosts_work/snapshot.db" "$(host_root "$1")/var/tmp/snapshot.db" && on_host "$1" sh -ec '. "$1"; rm -r "$2"
+        etcdutl snapshot restore /var/tmp/snapshot.db --data-dir "$2" --name "$ETCD_NAME" --initial-cluster "$ETCD_INITIAL_CLUSTER" \
+            --initial-cluster-token by-hand --initial-advertise-peer-urls "$ETCD_INITIAL_ADVERTISE_PEER_URLS" 2>/dev/null
+        chown -R etcd: "$2"; systemctl start --no-block etcd' sh "$(settings_file)" "$(data_directory)"
+}
+
+reject_both_ports() {
+    in_network_of "$1" nft 'add table inet test; add chain inet test in { type filter hook input priority 0; }
+        add rule inet test in iifname != lo tcp dport { 2379, 2380 } reject with icmpx admin-prohibited'
+}
