@@ -3,7 +3,6 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import java.util.Collection;
 import java.util.List;
-import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -111,12 +110,6 @@ public record GateView(
 
     public boolean is(GateId id) {
         return name.equals(id.wireName());
-    }
-
-    /** Returns the remedy followed by the next steps, one line each. */
-    public List<String> advice() {
-        return Stream.concat(Stream.ofNullable(remedy), next.stream().map(NextStep::text))
-                .toList();
     }
 
     /** Returns whether this gate fails only because the given one does. */

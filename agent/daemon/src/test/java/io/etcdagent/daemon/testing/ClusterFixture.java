@@ -331,8 +331,8 @@ public final class ClusterFixture {
 
     /** Makes a member of another cluster respond at the local endpoint instead of m1. */
     public ClusterFixture servedBy(MemberId memberId, ClusterId cluster) {
-        clusterMismatch =
-                Optional.of(new ClusterMismatch(CLUSTER_ID, memberId, cluster, Path.of("/state/members.json")));
+        clusterMismatch = Optional.of(
+                new ClusterMismatch(CLUSTER_ID, memberId, cluster, Path.of("/state/members.json"), List.of()));
         return unreachable(1);
     }
 

@@ -234,10 +234,6 @@ public record ClusterView(
     public record ClusterMismatch(
             ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile, List<URI> peerUrls) {
 
-        public ClusterMismatch(ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile) {
-            this(expectedCluster, member, actualCluster, cacheFile, List.of());
-        }
-
         public String describe() {
             return "The local endpoint is served by member " + member.hex() + " of cluster " + actualCluster.hex()
                     + ", but this agent belongs to cluster " + expectedCluster.hex() + " (recorded in " + cacheFile

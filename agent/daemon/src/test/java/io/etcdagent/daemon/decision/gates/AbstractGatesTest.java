@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Set;
 import java.util.TreeSet;
@@ -69,7 +70,7 @@ abstract class AbstractGatesTest {
         for (GateView result : results) {
             assertFalse(result.evidence().isBlank(), result.name());
             // A failure without a remedy of its own gets the plan, which RepairPlannerTest requires to have a step.
-            assertTrue(!result.passed() || result.advice().isEmpty(), result.name());
+            assertTrue(!result.passed() || advice(result).isEmpty(), result.name());
             assertTrue(result.causedBy() == null || results.stream().anyMatch(result::isCausedBy), result.name());
         }
         assertEquals(
@@ -118,7 +119,13 @@ abstract class AbstractGatesTest {
                 .orElseThrow();
         assertTrue(view.evidence().contains(evidence), view.evidence());
         for (String part : advice) {
-            assertTrue(view.advice().toString().contains(part), view::toString);
+            assertTrue(advice(view).toString().contains(part), view::toString);
         }
+    }
+
+    private static List<String> advice(GateView gate) {
+        return Stream.concat(
+                        Stream.ofNullable(gate.remedy()), gate.next().stream().map(NextStep::text))
+                .toList();
     }
 }

@@ -72,7 +72,11 @@ class ClusterProbeMismatchIT {
     private ClusterMismatch expectedMismatch(ClusterView before, UnrelatedCluster unrelated) {
         ClusterId clusterId = before.members().orElseThrow().clusterId();
         return new ClusterMismatch(
-                clusterId, unrelated.memberId(), unrelated.clusterId(), stateDirectory.resolve("members.json"));
+                clusterId,
+                unrelated.memberId(),
+                unrelated.clusterId(),
+                stateDirectory.resolve("members.json"),
+                List.of());
     }
 
     private String readCacheFile() throws Exception {
