@@ -127,7 +127,9 @@ public final class HealthSummary {
                         && reason.is(Impact.PROBLEM)
                         && !isSuperseded(reason)
                         && base.reasons().stream()
-                                .noneMatch(known -> known.id().equals(reason.id()) && known.is(Impact.PROBLEM));
+                                .noneMatch(known -> known.id().equals(reason.id())
+                                        && known.is(Impact.PROBLEM)
+                                        && known.rank() <= reason.rank());
                 if (reason.local() || unseen) {
                     // The screen joins the warnings that have a summary.
                     boolean joinable = reason.summary() == null && (reason.is(Impact.WARNING) || !reason.local());

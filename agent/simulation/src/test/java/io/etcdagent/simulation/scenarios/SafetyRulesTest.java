@@ -338,7 +338,7 @@ class SafetyRulesTest {
                     Simulation.LOST_QUORUM,
                     new Mutation(
                             "decision/advice/QuorumRows",
-                            "rebuild(\"Only if a majority of the members is permanently lost\")",
+                            "rebuild(\"Rebuild only if a majority of the members is permanently lost\")",
                             "List.<Step>of()")),
 
             // The restart lock.

@@ -331,6 +331,15 @@ public final class RepairPlannerTest {
 
     /** Returns the distinct plans for each platform, for the tests of the client. */
     public static Map<Spelling, Set<List<Step>>> enumeratePlans() {
+        return Enumeration.PLANS;
+    }
+
+    /** Enumerates once, because that takes half a minute. */
+    private static final class Enumeration {
+        static final Map<Spelling, Set<List<Step>>> PLANS = collectPlans();
+    }
+
+    private static Map<Spelling, Set<List<Step>>> collectPlans() {
         RepairPlannerTest test = new RepairPlannerTest();
         test.enumerateSingleTroubles();
         return test.plans;
