@@ -24,7 +24,8 @@ public record UnlockRequest(String operation, String reason, boolean force) {
     /** Returns the step that forcibly removes the record if the agent on the given host is permanently lost. */
     public static Step forceStep(String operation, String host) {
         return Step.here(
-                        "Only if " + NextStep.sanitizeName(host) + ", its agent or its disk is permanently lost",
+                        "If " + NextStep.sanitizeName(host)
+                                + " or its agent is permanently lost, or its disk was replaced during the operation",
                         Call.of(Call.Kind.UNLOCK, operation, "--force", "--reason", "TEXT"))
                 .onlyIf(NextStep.Condition.HOST_LOST);
     }

@@ -62,7 +62,7 @@ final class MaintenanceRows extends Rows {
         if (record.kind() == OperationKind.REBOOT_LOCK) {
             return "Wait for the reboot. If the member does not return";
         }
-        return record.isKeepingMemberDown() ? "To see how to end the maintenance" : "To follow it";
+        return record.isKeepingMemberDown() ? "To see how to end the maintenance" : "To see its progress";
     }
 
     private boolean awaitsReboot() {

@@ -135,15 +135,17 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
     /** Returns the list as it is sent, with the evidence of the failures that a diagnosis has matched. */
     public List<Reason> toReasons(List<Reason> matches) {
         List<Reason> reasons = new ArrayList<>();
+        List<Reason> unused = new ArrayList<>(matches);
         for (Concern concern : all) {
             Reason reason = concern.reason();
-            reasons.add(matches.stream()
+            Optional<Reason> evidence = unused.stream()
                     .filter(match -> match.is(concern.id())
                             && (!match.local()
                                     || reason.local()
                                     || match.message().equals(reason.message())))
-                    .findFirst()
-                    .map(match -> reason.withDetails(match.details())
+                    .findFirst();
+            evidence.ifPresent(unused::remove);
+            reasons.add(evidence.map(match -> reason.withDetails(match.details())
                             .withCaution(match.caution())
                             .withRecovery(match.recovery()))
                     .orElse(reason));
