@@ -368,7 +368,7 @@ shows_first_screen() {
     await 90 first_screen_mentions "$1" "$2" || fail "health on $1 does not say '$2': $output" || return 1
     log "$1# etcd-agentctl health"$'\n'"$output"
     assert [ "$(wc -l <<<"$output")" -le 24 ] && assert output_lacks 'do not fit' &&
-        assert [ -z "$(grep -v '^ *[eE][tT][cC][dD]' <<<"$output" | grep '.\{81\}')" ] && assert [ -z "$(printed_steps | grep -F 'ctl diagnose')" ] || return 1
+        assert [ -z "$(grep -viE '^ *(etcd|[(]cd )' <<<"$output" | grep '.\{81\}')" ] && assert [ -z "$(printed_steps | grep -F 'ctl diagnose')" ] || return 1
     output=$(ctl "$1" health 2>&1)
     return 0
 }

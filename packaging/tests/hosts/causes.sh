@@ -37,6 +37,7 @@ scenario_cause_is_lost_execute_permission() {
     assert await 120 has_last_good host3 || return 1
     assert on_host host3 chmod 0644 /usr/bin/etcd || return 1
     assert restart_etcd_at_once host3 || return 1
+    shows_first_screen host3 'etcd-agentctl start' || return 1
     shows_first_screen host3 'permissions of /usr/bin/etcd (owned by 0:0 with mode 0755)' || return 1
     assert on_host host3 chmod 0755 /usr/bin/etcd || return 1
     run_printed_step host3 'etcd-agentctl start' || return 1
@@ -47,6 +48,7 @@ scenario_cause_is_wrong_owner() {
     assert make_leader host1 || return 1
     assert on_host host3 sh -c "systemctl stop etcd; chown -R root $(data_directory)/member/wal; systemctl start --no-block etcd" || return 1
     shows_first_screen host3 'member/wal is root' || return 1
+    assert output_lacks missing || return 1
     run_printed_step host3 || return 1
     follow_advice host3 health || return 1
     ends_incident
@@ -102,7 +104,7 @@ scenario_cause_is_other_authority() {
 scenario_cause_is_start_timeout() {
     assert make_leader host1 || return 1
     assert forget_setup host3 || return 1
-    start_with_drop_in '[Service]' TimeoutStartSec=3 CPUQuota=1% TimeoutStopSec=1 Restart=always RestartSec=2 || return 1
+    start_with_drop_in '[Service]' TimeoutStartSec=20ms Restart=always RestartSec=3 || return 1
     assert start_agent host3 || return 1
     shows_first_screen host1 'its start timed out' || return 1
     shows_first_screen host3 'aise TimeoutStartSec=' || return 1
@@ -114,7 +116,7 @@ scenario_cause_is_start_timeout() {
 
 # etcd-io/etcd#13136
 scenario_cause_is_forked_log() {
-    local name
+    local name index
     assert start_from 3.6 || return 1
     assert make_leader host1 || return 1
     assert for_each_host stop_agent || return 1
@@ -122,11 +124,13 @@ scenario_cause_is_forked_log() {
     assert write_keys host1 /only-on-host3 15 || return 1
     assert await 30 has_keys host3 /only-on-host3/ 15 || return 1
     assert on_host host3 systemctl stop etcd || return 1
+    index=$(status_field host1 raftIndex)
     for name in host1 host2; do assert kill_etcd "$name" || return 1; done
     for name in host1 host2; do assert replace_directory "$name" /var/lib/etcd /var/lib/old-disk || return 1; done
     for name in host1 host2; do assert queue_etcd_start "$name" || return 1; done
     assert await 60 member_is_healthy host1 || return 1
-    assert write_keys host1 /new 200 || return 1
+    # A leader that is still behind would later overwrite the member with a snapshot.
+    assert await 180 has_applied host1 $((index + 20)) || return 1
     assert queue_etcd_start host3 || return 1
     assert for_each_host start_agent || return 1
     shows_first_screen host3 'may have writes that the cluster lacks' || return 1
@@ -139,14 +143,14 @@ scenario_cause_is_forked_log() {
 }
 
 scenario_cause_is_restore_by_hand() {
-    local name
     assert start_from 3.6 || return 1
-    assert etcdctl_with_long_timeout host1 snapshot save "$hosts_work/snapshot.db" >/dev/null || return 1
+    assert etcdctl_with_long_timeout host1 snapshot save "$hosts_work/snapshot.db" >/dev/null 2>&1 || return 1
     assert for_each_host kill_etcd || return 1
     assert for_each_host restore_with_new_token || return 1
     shows_first_screen host1 'degraded: etcd serves, but was restored or recreated' || return 1
     assert output_lacks unreachable || return 1
-    consent=host1,host2,host3 run_printed_step host1 || return 1
+    assert output_lacks 'the cluster lacks' || return 1
+    consent=host1 run_printed_step host1 || return 1
     assert restore_cluster_state
 }
 

@@ -987,7 +987,7 @@ components:
         - host-lost: the host of a member that does not respond is permanently lost, or was reinstalled.
         - quorum-lost: too few voters can be started with their data to restore the quorum.
         - loss-accepted: the operator accepts that acknowledged writes are lost.
-        - previous-step: the previous step has been taken.
+        - previous-step: like other, but it continues or qualifies the previous step. Never show that one without it.
         - other: the step is optional, or depends on a fact or an intention that only its purpose describes.
       type: string
       x-extensible-enum: [host-lost, quorum-lost, loss-accepted, previous-step, other]

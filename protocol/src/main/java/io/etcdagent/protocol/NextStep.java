@@ -60,7 +60,7 @@ public record NextStep(
         QUORUM_LOST,
         /** The operator accepts the loss of acknowledged writes. */
         LOSS_ACCEPTED,
-        /** The previous step has been taken. The two are never shown apart. */
+        /** Like {@link #OTHER}, but it continues or qualifies the previous step, which is never shown without it. */
         PREVIOUS_STEP,
         /** The step is optional, or its condition is described only in its {@code purpose}. */
         OTHER

@@ -71,7 +71,7 @@ public record Step(
         return onlyIf(Condition.OTHER);
     }
 
-    /** Returns a copy that continues the previous step, rather than being an alternative to it. */
+    /** Returns a copy that is optional, and continues or qualifies the previous step. */
     public Step asSequel() {
         return onlyIf(Condition.PREVIOUS_STEP);
     }

@@ -121,7 +121,12 @@ public final class HealthSummary {
         Map<List<Object>, Reason> firstByText = new HashMap<>();
         Map<Reason, List<String>> hostsByReason = new LinkedHashMap<>();
         reports.forEach((host, report) -> {
-            List<Reason> all = ctl.steps(host).apply(report).reasons();
+            List<Reason> all = report.reasons().stream()
+                    .map(reason -> reason.withNext(ctl.steps(host)
+                            .apply(reason.next().stream()
+                                    .map(step -> nameHost(step, host))
+                                    .toList())))
+                    .toList();
             for (Reason reason : all) {
                 boolean unseen = reason.equals(all.get(0))
                         && reason.is(Impact.PROBLEM)
@@ -183,7 +188,14 @@ public final class HealthSummary {
                         || (!step.where().isHere() && step.condition() == null);
                 boolean repeated = !shown.add(task) && general;
                 boolean hearsay = step.isManual() && general && !host.equals(witness.getKey());
-                if (!hearsay && !(known && (answered || repeated))) {
+                // A host that has its own plan needs no guess from another.
+                boolean guess = step.isManual()
+                        && general
+                        && !task.hosts().isEmpty()
+                        && task.hosts().stream()
+                                .allMatch(other -> reports.containsKey(other)
+                                        && !ownReasons(reports.get(other)).isEmpty());
+                if (!hearsay && !guess && !(known && (answered || repeated))) {
                     steps.addAll(remote.apply(List.of(nameHost(step, host))));
                 }
             }

@@ -40,7 +40,8 @@ public final class DiagnoseCommand implements Subcommand {
     private static List<String> format(DiagnosisReport report, boolean found, EtcdAgentCtl ctl) {
         List<String> lines = new ArrayList<>();
         if (!found) {
-            lines.add(Color.GREEN.apply("No problems found.") + " " + report.summary());
+            lines.addAll(Paragraph.wrapMessage(
+                    Color.GREEN.apply("No problems found. "), report.summary(), "    ", ctl.columns()));
         }
         for (Reason reason : report.reasons()) {
             String other = reason.is(Reason.Impact.WARNING) ? "WARNING" : "ALSO";

@@ -139,6 +139,10 @@ final class HealthScreen {
             boolean leads = shown == 0 && problems.isEmpty();
             List<String> text = new ArrayList<>(wrap("  ", describe(group)));
             text.addAll(leads ? formatLogLine(group.get(0)) : List.of());
+            String caution = group.get(0).caution();
+            // A healthy cluster invites the restart that would end it.
+            text.addAll(
+                    caution != null && group.get(0).is(DiagnosisId.PREFLIGHT) ? wrap("      ", caution) : List.of());
             Section section = budget.section(text);
             section.showMore(shown == 0 ? LEADING_PARAGRAPHS * MIN_PARAGRAPH_ROWS : MIN_PARAGRAPH_ROWS);
             lines.addAll(section.visibleLines());

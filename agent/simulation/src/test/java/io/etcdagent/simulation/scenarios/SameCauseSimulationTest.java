@@ -7,6 +7,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Incident;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.simulation.host.SimulatedDisk.Area;
@@ -132,5 +135,21 @@ class SameCauseSimulationTest {
 
     private static boolean firstHostHas(DiagnosisId id, RepairFixture cluster) {
         return health(cluster, cluster.hosts.get(0)).reasons().stream().anyMatch(reason -> reason.is(id));
+    }
+
+    @Test
+    void recovery_leadsEveryHostsScreenWhileItsMemberIsReplaced() {
+        Scheduler.runMany(2, scheduler -> {
+            RepairFixture cluster = new RepairFixture(scheduler, 3);
+            SimulatedHost host = cluster.hosts.get(2);
+            inject(DiagnosisId.WIPED, cluster, host);
+            cluster.settle();
+            cluster.submit(host, OperationRequest.of(OperationKind.RECOVER));
+            assertTrue(cluster.awaitPhase(host, Phase.BOOTSTRAP));
+            for (SimulatedHost asked : List.of(host, cluster.hosts.get(0))) {
+                List<Reason> reasons = health(cluster, asked).reasons();
+                assertTrue(reasons.get(0).is(DiagnosisId.MAINTENANCE), reasons::toString);
+            }
+        });
     }
 }

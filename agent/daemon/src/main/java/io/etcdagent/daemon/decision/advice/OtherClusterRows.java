@@ -61,7 +61,7 @@ final class OtherClusterRows extends Rows {
         steps.replaceAll(step -> step.onlyIf(Condition.LOSS_ACCEPTED));
         return Plan.of(RepairAction.CHOOSE_CLUSTER, steps)
                 .or(Step.manual("If the clusters are unrelated, correct ETCD_INITIAL_CLUSTER and restart etcd-agent")
-                        .optional());
+                        .asSequel());
     }
 
     /** Returns the hosts that responded for these clusters. An old cluster's list also has hosts that have moved. */

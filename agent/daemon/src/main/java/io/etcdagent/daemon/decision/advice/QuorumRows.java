@@ -86,7 +86,7 @@ final class QuorumRows extends Rows {
                         && state.process() == ProcessState.DOWN
                 ? plan.or(startUnit("Only if all members were restored from the same snapshot")
                         .on(Place.EVERY_HOST)
-                        .optional())
+                        .asSequel())
                 : plan;
     }
 

@@ -183,7 +183,7 @@ final class UndoPlanner {
                             .asDryRun()
                             .withPurpose(move + ". To copy it from the other members instead")
                             .optional())
-                    : plan.or(Step.manual(move).optional()).or(lastResort(otherwise));
+                    : plan.or(Step.manual(move).asSequel()).or(lastResort(otherwise));
         }
         return plan.or(alternativeFix(plan.steps().get(0), otherwise)).or(lastResort(otherwise));
     }
@@ -196,7 +196,7 @@ final class UndoPlanner {
             steps.set(0, steps.get(0).afterSentence("Rule out the change first."));
             if (otherwise.action() == RepairAction.DIAGNOSE) {
                 // Attending to the other hosts loses nothing, so it must not be left out.
-                steps.add(0, otherwise.steps().get(0).optional());
+                steps.add(0, otherwise.steps().get(0).asSequel());
             }
         }
         return steps;

@@ -113,7 +113,10 @@ final class FailureCatalog {
                     .preconditions(
                             Evidence::notServing, DiskEvidence::noRaftHistory, not(Evidence::peersExpectAnotherId))
                     .provenBy(Evidence::notServing, not(DiskEvidence::dataPresent), Evidence::previouslyJoined)
-                    .unless(ExitEvidence::needsDataDirectorySetting, DiskEvidence::walCorrupt)
+                    .unless(
+                            ExitEvidence::needsDataDirectorySetting,
+                            DiskEvidence::walCorrupt,
+                            DiskEvidence::directoryUnreadable)
                     .describe("The data of {member} is missing.")
                     .explain(
                             "The data directory was emptied, its volume is not mounted, or the settings point to another path.")

@@ -103,7 +103,8 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
     public static List<Concern> describe(Recommendation diagnosed) {
         Assessment state = diagnosed.assessment();
         DiagnosisId id = diagnosed.localCause().orElse(null);
-        if (id == null) {
+        // If the whole cluster was restored, the local etcd is a part of it, and has no fault of its own.
+        if (id == null || state.cluster().replacementCluster().isPresent()) {
             return List.of();
         }
         // A host that is not a member cannot be why the quorum is missing.

@@ -187,8 +187,10 @@ final class IncidentDetector {
                 || (view.status(member.id()).isEmpty()
                         && 2 * view.statusByMember().size()
                                 > view.observations().size());
-        Cause cause =
-                toCause(List.of(view.name(member)), causes.stream().filter(concern -> concern.isAbout(member)), view);
+        Cause cause = toCause(
+                List.of(view.name(member)),
+                causes.stream().filter(concern -> concern.isAbout(member) && concern.id() != DiagnosisId.NO_SPACE),
+                view);
         if (failed && cause.diagnosis() == null) {
             cause = new Cause(cause.members(), cause.message(), exited ? Certainty.EXITED : Certainty.INFERRED, null);
         }

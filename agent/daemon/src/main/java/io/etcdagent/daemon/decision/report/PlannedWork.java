@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Rank.Harm;
@@ -21,6 +22,7 @@ import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /** Says who is down on purpose, and as part of what. Performs no I/O. */
 public final class PlannedWork {
@@ -84,11 +86,22 @@ public final class PlannedWork {
                         Notice.of(record.memberName() + " " + state + " (" + context + ").")
                                 .withDetails(caveats)
                                 .text())
-                .about(List.of(id))
+                .about(Stream.concat(Stream.of(id), findNewMembers(record, view))
+                        .distinct()
+                        .toList())
                 .withSteps(
                         rollout.isPresent()
                                 ? List.of(NextStep.here("To follow it", Show.ROLLOUT_PROGRESS))
                                 : List.of());
+    }
+
+    /** Returns the member that a recovery or a join has added. The record has only its former ID, or a derived one. */
+    private static Stream<MemberId> findNewMembers(Disruption record, ClusterView view) {
+        return view.observations().stream()
+                .map(MemberObservation::member)
+                .filter(member -> record.kind().createsNewMember()
+                        && (!member.isStarted() || member.name().equals(record.memberName())))
+                .map(Member::id);
     }
 
     /** Says what has become of a member that was stopped. The record says only what was intended. */

@@ -167,9 +167,10 @@ final class ProbeConcerns {
                     .ifPresent(message -> concerns.add(about(List.of(member), DiagnosisId.MEMBER_ABSENT, message)));
             if (member.learner() && view.isServing(member) && !view.isStandby(member)) {
                 concerns.add(about(
-                        List.of(member),
-                        DiagnosisId.LEARNER_BEHIND,
-                        view.name(member) + " is a learner that has not caught up."));
+                                List.of(member),
+                                DiagnosisId.LEARNER_BEHIND,
+                                view.name(member) + " is a learner that has not caught up.")
+                        .consequenceIf(inputs.accountsFor(member, view)));
             }
         }
         addLeaders(concerns);
@@ -290,6 +291,7 @@ final class ProbeConcerns {
                     .consequenceIf(view.replacementCluster().isPresent()));
         } else if (member == null) {
             boolean expected = inputs.isDiagnosed()
+                    || isUnderMaintenance()
                     || (view.localId().isEmpty() && view.originalId().isEmpty() && lacksQuorum(view));
             concerns.add(Concern.of(DiagnosisId.MEMBER_UNKNOWN, Harm.OUTAGE, describeUnlistedHost(view))
                     .local()
@@ -299,6 +301,13 @@ final class ProbeConcerns {
         }
         describeListAge().ifPresent(concerns::add);
         return concerns;
+    }
+
+    private boolean isUnderMaintenance() {
+        return view.localId()
+                .flatMap(id -> inputs.maintenance()
+                        .filter(work -> work.reason().memberIds().contains(id.hex())))
+                .isPresent();
     }
 
     private boolean isDownWithItsUnit(Member member) {
@@ -330,11 +339,8 @@ final class ProbeConcerns {
             steps = Steps.RETURN_TO_UNIT;
         }
         // With Type=notify, etcd is ready only once it has a quorum.
-        boolean expected = inputs.isDiagnosed()
-                || view.localMember()
-                        .filter(member -> inputs.accountsFor(member, view))
-                        .isPresent()
-                || (lacksQuorum(view) && unit.isAwaitingReadiness());
+        boolean expected =
+                inputs.isDiagnosed() || isUnderMaintenance() || (lacksQuorum(view) && unit.isAwaitingReadiness());
         return Optional.of(Concern.of(DiagnosisId.UNIT_STATE, harm, message)
                 .local()
                 .withSteps(node.spelling().spell(steps))

@@ -154,7 +154,9 @@ public final class RestartLock {
     }
 
     private static String describeMember(Disruption claimant) {
-        return claimant.memberName() + " (" + claimant.memberId() + ") on " + claimant.host();
+        return claimant.memberName().equals(claimant.host())
+                ? claimant.host()
+                : claimant.memberName() + " on " + claimant.host();
     }
 
     /** Returns the operation that created the key, or empty if it was not created by a compatible agent. */

@@ -173,7 +173,7 @@ public final class HighWaterMarks {
         }
 
         public String describeMemberLoss() {
-            return memberName + " (" + memberId + ") was rolled back: "
+            return memberName + " was rolled back: "
                     + (actual.index() == 0 ? "its data was missing" : "its WAL ended at " + actual.describe())
                     + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
                     + expected.observedAt() + ")" + describeSource();

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.observation.history;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
@@ -66,7 +67,9 @@ public final class IncidentTracker {
         /** Returns the cause that explains more, or else this one, because recovery has symptoms of its own. */
         private Cause orBetter(Cause later) {
             int order = later.certainty.compareTo(certainty);
-            return order > 0 || (order == 0 && later.members.size() > members.size()) ? later : this;
+            // A change is only a suspect.
+            boolean suspect = DiagnosisId.CHANGED.wireName().equals(diagnosis);
+            return order > 0 || (order == 0 && (suspect || later.members.size() > members.size())) ? later : this;
         }
 
         private boolean isLike(Cause other) {

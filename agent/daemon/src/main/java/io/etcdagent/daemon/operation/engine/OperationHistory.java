@@ -259,7 +259,7 @@ public final class OperationHistory implements AutoCloseable {
                             Notice.of(interruption + " and is finishing the operation.")
                                     .withNext(NextCommands.STATUS));
         }
-        String label = operation.memberName() + " (" + operation.memberId() + ")";
+        String label = operation.memberName();
         Notice notice = switch (outcome) {
             case NO_EFFECT ->
                 Notice.of(OperationResult.abortSummary(operation.kind(), checkpoint.state()))

@@ -145,7 +145,7 @@ public record Rollout(
     }
 
     static String label(RolloutMemberView member) {
-        return member.name() + " (" + member.id() + ")";
+        return member.name().isEmpty() ? member.id() : member.name();
     }
 
     boolean hasFailedMember() {
