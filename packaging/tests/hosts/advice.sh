@@ -159,7 +159,7 @@ scenario_advice_diagnose_agrees_with_refusal() {
     assert on_host host3 sh -ec "systemctl stop etcd; rm -r $(data_directory)/member" && append_setting ETCD_FORCE_NEW_CLUSTER=true host3 &&
         assert exits_with 3 ctl host3 recover --yes && assert output_contains ETCD_FORCE_NEW_CLUSTER &&
         assert exits_with 1 ctl host3 diagnose && assert output_contains ETCD_FORCE_NEW_CLUSTER || return 1
-    [[ $(printed_steps | head -n 1) = Remove* ]] || fail "the first step does not fix the setting: $output" || return 1
+    [[ $(printed_steps | head -n 1) = remove* ]] || fail "the first step does not fix the setting: $output" || return 1
     remove_setting ETCD_FORCE_NEW_CLUSTER host3
     follow_advice host3 diagnose
 }

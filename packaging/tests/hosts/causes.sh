@@ -127,6 +127,8 @@ scenario_cause_is_forked_log() {
     index=$(status_field host1 raftIndex)
     for name in host1 host2; do assert kill_etcd "$name" || return 1; done
     for name in host1 host2; do assert replace_directory "$name" /var/lib/etcd /var/lib/old-disk || return 1; done
+    # Under the test's write load, the leader would soon drop the forked entries, and overwrite the member.
+    for name in host1 host2; do assert add_drop_in "$name" etcd.service '[Service]' Environment=ETCD_SNAPSHOT_CATCHUP_ENTRIES=1000000 || return 1; done
     for name in host1 host2; do assert queue_etcd_start "$name" || return 1; done
     assert await 60 member_is_healthy host1 || return 1
     # A leader that is still behind would later overwrite the member with a snapshot.

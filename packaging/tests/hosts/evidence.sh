@@ -18,7 +18,7 @@ scenario_evidence_changed_settings() {
 scenario_evidence_unrelated_change_keeps_fix() {
     assert await 120 on_host_quietly host3 test -s /var/lib/etcd-agent/last-good.json && assert append_setting ETCD_MAX_WALS=7 host3 &&
         assert on_host host3 sh -c "systemctl stop etcd; chown root $(data_directory)/member/snap/db; systemctl start --no-block etcd" &&
-        mentions host3 'ETCD_MAX_WALS.*Next: Compare the owner.*chown' && run_printed_step host3 chown && assert remove_setting ETCD_MAX_WALS host3 &&
+        mentions host3 'ETCD_MAX_WALS.*Next: Make .* the owner.*chown' && run_printed_step host3 chown && assert remove_setting ETCD_MAX_WALS host3 &&
         assert exits_with 0 ctl host3 start --settle 0 && ends_incident
 }
 

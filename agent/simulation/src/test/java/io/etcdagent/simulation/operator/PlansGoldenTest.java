@@ -44,6 +44,12 @@ class PlansGoldenTest {
         List<NextStep> shown = Ways.select(plan);
         assertEquals(plan.get(0), shown.get(0));
         assertTrue(Ways.split(shown).size() <= 2, plan::toString);
+        if (shown.stream()
+                .map(NextStep::condition)
+                .anyMatch(condition ->
+                        condition == NextStep.Condition.LOSS_ACCEPTED || condition == NextStep.Condition.QUORUM_LOST)) {
+            assertEquals(plan, shown, "a way that gives up data must not hide another");
+        }
         List<String> lines = new ArrayList<>(NoticeLayout.formatNextSteps(shown, 80));
         lines.addAll(shown.size() < plan.size() ? List.of("Other ways:") : List.of());
         plan.stream()

@@ -63,6 +63,10 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
                 || plan.steps().stream().noneMatch(step -> step.condition() == NextStep.Condition.LOSS_ACCEPTED)) {
             return Optional.empty();
         }
+        // Once the leader has compacted its log, it sends a snapshot to a member that does not follow.
+        String purpose = assessment.process() == Assessment.ProcessState.RUNNING
+                ? "To look at its keys before etcd overwrites them"
+                : "To look at its keys";
         return Optional.of(new Notice(
                 compared
                         ? assessment.uniqueWrites().evidence()
@@ -71,7 +75,7 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
                 assessment.host().config().stream()
                         .map(config -> MemberFiles.databaseFile(
                                 config.settings().dataDirectory().value()))
-                        .map(file -> NextStep.here("To look at its keys", new Action.ReadDatabase("keys", file)))
+                        .map(file -> NextStep.here(purpose, new Action.ReadDatabase("keys", file)))
                         .toList()));
     }
 

@@ -51,7 +51,7 @@ final class IncidentDetector {
 
     /** The symptoms that only repeat or count other incidents. */
     private static final Set<Symptom> REPETITIONS =
-            Set.of(Symptom.DOWN, Symptom.CRASHING, Symptom.FLAPPING, Symptom.ELECTIONS);
+            Set.of(Symptom.DOWN, Symptom.CRASHED, Symptom.CRASHING, Symptom.FLAPPING, Symptom.ELECTIONS);
 
     /** A leader, and when it was observed. */
     record Leadership(Member leader, long term, Instant time, long nanos) {}
@@ -122,7 +122,9 @@ final class IncidentDetector {
 
         Verdict verdict = Verdicts.cluster(view, concerns).verdict();
         List<Concern> causes = concerns.all().stream()
-                .filter(concern -> concern.rank().harm() != Rank.Harm.NONE && concern.id() != DiagnosisId.MAINTENANCE)
+                .filter(concern -> concern.id() != DiagnosisId.MAINTENANCE)
+                // After a quick restart, only a warning still says why the member was down.
+                .filter(concern -> concern.rank().harm() != Rank.Harm.NONE || concern.has(Symptom.CRASHED))
                 .toList();
         List<Member> planned = members.stream()
                 .filter(member ->
@@ -223,8 +225,8 @@ final class IncidentDetector {
         }
         Finding finding = concern.finding().orElse(null);
         String message = finding == null ? concern.reason().message() : finding.describe(view) + ".";
-        if ((finding != null && finding.is(Symptom.Category.FAULT))
-                || concern.rank().basis() != Rank.Basis.INFERRED) {
+        if (finding != null
+                && (finding.is(Symptom.Category.FAULT) || concern.rank().basis() != Rank.Basis.INFERRED)) {
             return new Cause(members, message, Certainty.DIAGNOSED, concern.id().wireName());
         }
         boolean inferred = finding != null || (concern.id() == DiagnosisId.NO_QUORUM && !members.isEmpty());

@@ -144,6 +144,47 @@ final class FailureMatcherTest {
         assertFindings(List.of(), unresponsive(ActiveState.ACTIVE, uptime));
     }
 
+    @Test
+    void diagnose_duringNextAttempt_knowsHowTheLastOneEnded() {
+        EvidenceFixture timedOut = retrying("timeout", Duration.ofSeconds(1));
+        assertFindings(List.of(DiagnosisId.START_TIMED_OUT), timedOut);
+        assertTrue(timedOut.steps().get(0).text().startsWith("Raise TimeoutStartSec="));
+        assertFindings(List.of(DiagnosisId.KILLED), retrying("oom-kill", Duration.ofSeconds(1)));
+    }
+
+    @Test
+    void diagnose_stallOutlastsStartTimeout_warnsOfWritesBeforeRecover() {
+        Recommendation stalled = FailureMatcher.recommend(
+                retrying("timeout", Duration.ofSeconds(15)).evidence(), true);
+        assertEquals(Optional.of(DiagnosisId.MEMBER_STALLED), stalled.localCause());
+        assertTrue(stalled.writesAtStake().orElseThrow().text().contains("etcd-agentctl db keys"));
+    }
+
+    @Test
+    void diagnose_startTimesOutForLackOfQuorum_doesNotBlameTheTimeout() {
+        EvidenceFixture waiting = retrying("timeout", Duration.ofSeconds(1))
+                .cluster(cluster -> cluster.unreachable(2).unreachable(3));
+        assertTrue(waiting.steps().get(0).text().startsWith("Bring back"), waiting.steps()::toString);
+    }
+
+    private static EvidenceFixture retrying(String lastResult, Duration uptime) {
+        Optional<Instant> since = Optional.of(EvidenceFixture.NOW.minus(uptime));
+        return EvidenceFixture.down(
+                        3,
+                        new UnitState(
+                                ActiveState.ACTIVATING,
+                                "start",
+                                Optional.of("run"),
+                                since,
+                                7,
+                                ServiceResult.SUCCESS,
+                                0,
+                                4))
+                .withPreviousLog(
+                        "{\"level\":\"info\",\"msg\":\"starting etcd server\"}",
+                        "etcd.service: Failed with result '" + lastResult + "'.");
+    }
+
     private static EvidenceFixture unresponsive(ActiveState state, Duration uptime) {
         Optional<Instant> since = Optional.of(EvidenceFixture.NOW.minus(uptime));
         return EvidenceFixture.down(
