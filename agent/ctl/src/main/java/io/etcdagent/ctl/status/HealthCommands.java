@@ -289,7 +289,7 @@ public final class HealthCommands {
                 case UNREACHABLE, UNSTARTED -> {
                     String error = member.error();
                     lines.add("failed to check the health of " + subject + " on " + endpoint + ": "
-                            + (error == null ? "no response" : stripMemberAndUrl(error, member, endpoint)));
+                            + (error == null ? "no response" : stripMemberAndUrl(error, endpoint)));
                     lines.add(subject + " is unreachable: [" + endpoint + "] are all unreachable");
                 }
             }
@@ -299,7 +299,7 @@ public final class HealthCommands {
     }
 
     /** Reduces an error to its cause, because the classic format already names the member and the URL. */
-    private static String stripMemberAndUrl(String error, MemberHealth member, String endpoint) {
+    private static String stripMemberAndUrl(String error, String endpoint) {
         return error.replaceFirst("^.*? is unreachable: ", "").replace(" (" + endpoint + ')', "");
     }
 }

@@ -95,7 +95,7 @@ public final class PlannedWork {
                                 : List.of());
     }
 
-    /** Returns the member that a recovery or a join has added. The record has only its former ID, or a derived one. */
+    /** Returns the member that a recovery or a join has added. At first, the record has another ID. */
     private static Stream<MemberId> findNewMembers(Disruption record, ClusterView view) {
         return view.observations().stream()
                 .map(MemberObservation::member)

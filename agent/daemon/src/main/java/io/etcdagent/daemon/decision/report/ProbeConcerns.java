@@ -303,10 +303,11 @@ final class ProbeConcerns {
         return concerns;
     }
 
+    /** A host is not listed while its member is being replaced, and the record then has the ID of the new one. */
     private boolean isUnderMaintenance() {
-        return view.localId()
-                .flatMap(id -> inputs.maintenance()
-                        .filter(work -> work.reason().memberIds().contains(id.hex())))
+        return inputs.maintenance()
+                .filter(work ->
+                        view.localMember().map(work::isAbout).orElse(work.rank().harm() == Harm.OUTAGE))
                 .isPresent();
     }
 
