@@ -128,10 +128,10 @@ final class RolloutTest {
 
         assertEquals(RolloutState.PAUSED, paused.view().state());
         assertEquals(
-                "Rolling restart r1 was paused automatically: m2 (22) failed. Status of m2.",
+                "Rolling restart r1 was paused automatically: m2 failed. Status of m2.",
                 paused.view().message());
         assertEquals(
-                new RolloutPause(null, "m2 (22) failed. Status of m2.", NOW),
+                new RolloutPause(null, "m2 failed. Status of m2.", NOW),
                 paused.view().pause());
         assertSame(paused, paused.conclude("later"), "must not be paused twice");
     }
@@ -177,7 +177,7 @@ final class RolloutTest {
         assertEquals(SUCCEEDED, reconciled.member(M1).orElseThrow().state());
         assertEquals(SKIPPED, reconciled.member(M2).orElseThrow().state());
         assertEquals(
-                List.of("m2 (22) was removed from the cluster and is skipped (detected at " + NOW + ")."),
+                List.of("m2 was removed from the cluster and is skipped (detected at " + NOW + ")."),
                 reconciled.view().notes());
     }
 

@@ -62,7 +62,7 @@ final class StallDetectorTest {
 
         assertEquals(RolloutState.PAUSED, poll().view().state());
         assertEquals(
-                Notice.of("Rolling restart r1 was paused automatically: m1 (11) has no running agent.")
+                Notice.of("Rolling restart r1 was paused automatically: m1 has no running agent.")
                         .withNext(RolloutNextSteps.START_AGENT.on("m1")),
                 poll().view().notice());
     }
@@ -73,7 +73,7 @@ final class StallDetectorTest {
 
         assertTrue(pausesWithin(Duration.ofMinutes(3)));
         assertEquals(
-                Notice.of("Rolling restart r1 was paused automatically: m1 (11) did not start its step within 3 min.")
+                Notice.of("Rolling restart r1 was paused automatically: m1 did not start its step within 3 min.")
                         .withDetail("Its agent (version 0.9) is running on host-11.")
                         .withNext(RolloutNextSteps.AGENT_LOG.on("host-11")),
                 poll().view().notice());
