@@ -110,7 +110,7 @@ final class KubeadmPlanner {
                 subState.equals(StaticPod.NO_KUBELET)
                         ? step.withActions(List.of(new Shell("systemctl start kubelet")))
                                 .afterSentence("The kubelet is not running.")
-                        : step.withPurpose(step.purpose() + " (this restarts the kubelet and the API server)"),
+                        : step.beforeClause("with a restart of the kubelet and the API server"),
                 Step.here("If etcd does not start, read the kubelet's log", Control.STATUS)
                         .asSequel());
     }

@@ -79,6 +79,12 @@ public final class DisruptionRecord {
                     + (reason.isEmpty() ? "" : ", reason: " + reason) + ")";
         }
 
+        /** Like {@link #describe}, with what the log needs to trace the record. */
+        public String describeInFull() {
+            return describe() + "; member " + memberId + " on " + host + ", operation " + operation + ", phase "
+                    + phase.wireName() + ", requested by " + requestedBy;
+        }
+
         /** Returns the words that follow the member's name. The record cannot tell whether etcd is still down. */
         public String describeState() {
             return switch (kind) {
@@ -163,7 +169,7 @@ public final class DisruptionRecord {
                     .succeeded()) {
                 log.info(
                         "Deleted the record of a former member: {}",
-                        stored.get().disruption().describe());
+                        stored.get().disruption().describeInFull());
             }
         } catch (EtcdException ignored) {
             // An alarm can block the deletion. The next read tries again.
@@ -225,7 +231,7 @@ public final class DisruptionRecord {
         if (!current.isOwnedBy(disruption)) {
             throw new ContentionException(
                     GateId.NO_OTHER_DISRUPTION,
-                    "Another disruption record exists: " + current.disruption().describe());
+                    "Another disruption record exists: " + current.disruption().describeInFull());
         }
         return current;
     }

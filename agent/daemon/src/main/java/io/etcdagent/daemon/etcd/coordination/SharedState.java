@@ -289,7 +289,7 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         if (current instanceof State.Present present) {
             log.info(
                     "Disruption record (unverified): {}",
-                    present.stored().disruption().describe());
+                    present.stored().disruption().describeInFull());
         } else if (current instanceof State.Unsupported unsupported) {
             log.info("{}", unsupported.reason());
         } else {

@@ -97,7 +97,7 @@ public final class DisruptionUnlocker {
                 force ? " by force" : "",
                 requestedBy,
                 reason,
-                disruption.describe());
+                disruption.describeInFull());
     }
 
     private static RequestRefusedException refusal(Notice notice) {

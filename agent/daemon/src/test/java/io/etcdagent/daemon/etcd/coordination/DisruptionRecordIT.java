@@ -85,7 +85,7 @@ final class DisruptionRecordIT {
         claim = claim();
         CoordinationException e =
                 assertThrows(CoordinationException.class, () -> record.create(claim.lockKey(), disruption("op-2")));
-        assertTrue(e.getMessage().contains("exists: node2 is restarting"), e.getMessage());
+        assertTrue(e.getMessage().contains("op-1"), e.getMessage());
         assertEquals("op-1", record.read().orElseThrow().disruption().operation());
     }
 

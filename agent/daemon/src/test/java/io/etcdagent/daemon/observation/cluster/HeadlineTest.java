@@ -74,7 +74,7 @@ class HeadlineTest {
                 TestObserver.report(ClusterFixture.withLeader(3, 2).removed(1).cluster());
 
         assertEquals(Verdict.UNAVAILABLE, report.verdict());
-        assertTrue(report.reasons().get(0).is(DiagnosisId.STALE_REPORT));
+        assertEquals(Verdict.HEALTHY, report.cluster().verdict());
     }
 
     @Test

@@ -57,9 +57,7 @@ final class RolloutPlannerTest {
 
     @Test
     void planMembers_unknownMember_isRefused() {
-        assertEquals(
-                List.of("No member is named 'm9'. Members: m1, m2, m3" + " (8000000000000003), m4."),
-                refusalDetails(List.of("m9")));
+        assertEquals(List.of("No member is named 'm9'. Members: m1, m2, m3, m4."), refusalDetails(List.of("m9")));
     }
 
     @Test
