@@ -139,7 +139,7 @@ public final class HealthSummary {
                     // The screen joins the warnings that have a summary.
                     boolean joinable = reason.summary() == null && (reason.is(Impact.WARNING) || !reason.local());
                     Reason first = joinable
-                            ? firstByText.computeIfAbsent(List.of(reason.id(), reason.message()), key -> reason)
+                            ? firstByText.computeIfAbsent(List.of(reason.rank(), reason.message()), key -> reason)
                             : reason;
                     hostsByReason
                             .computeIfAbsent(first, key -> new ArrayList<>())
