@@ -15,7 +15,9 @@ import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Rank.Harm;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.Place;
@@ -337,7 +339,7 @@ final class ProbeConcerns {
                     + node.unitName() + " needs Type=notify.";
         } else if (serving && (unit.isDown() || unit.isAutoRestarting())) {
             message = "etcd serves, but was started outside its unit. " + message;
-            steps = Steps.RETURN_TO_UNIT;
+            steps = returnToUnit();
         }
         // With Type=notify, etcd is ready only once it has a quorum.
         boolean expected =
@@ -346,6 +348,22 @@ final class ProbeConcerns {
                 .local()
                 .withSteps(node.spelling().spell(steps))
                 .consequenceIf(expected));
+    }
+
+    /** Returns the way back for an etcd that serves outside its unit. No gate guards that stop, so the quorum is checked here. */
+    private List<Step> returnToUnit() {
+        RemainingQuorum others = RemainingQuorum.of(view).without(view::isLocal);
+        if (others.answer() == RemainingQuorum.Answer.YES) {
+            return List.of(
+                    Step.here(
+                            "While the other members are healthy, stop that process. To find it",
+                            new Shell("ss -ltnp")),
+                    Steps.START.withPurpose("Then").asSequel());
+        }
+        return List.of(Step.manual(
+                others.voters().size() < others.required()
+                        ? "The cluster has no quorum without that process. Plan a short outage to replace it with the unit"
+                        : "Leave that process running until the other members are healthy"));
     }
 
     private static String describeUnlistedHost(ClusterView view) {

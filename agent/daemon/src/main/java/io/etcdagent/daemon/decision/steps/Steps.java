@@ -41,11 +41,6 @@ public final class Steps {
     public static final Step RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");
     public static final Step RECOVER = Step.here("To replace the member (no data is deleted)", Operate.RECOVER);
     public static final Step STOP_AND_RECOVER = RECOVER.withActions(List.of(Operate.STOP, Operate.RECOVER));
-    /** The way back for an etcd that serves outside its unit. */
-    public static final List<Step> RETURN_TO_UNIT = List.of(
-            Step.here("While the other members are healthy, stop that process. To find it", new Shell("ss -ltnp")),
-            START.withPurpose("Then").asSequel());
-
     public static final Step LEAVE =
             Step.here("To retire this host", Operate.LEAVE).optional();
 

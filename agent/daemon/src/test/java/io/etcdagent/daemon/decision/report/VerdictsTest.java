@@ -42,6 +42,9 @@ class VerdictsTest {
     private static final String M3 = "m3";
     private static final ClusterId OTHER_CLUSTER = new ClusterId(0xbad);
     private static final Duration RECENT_AGE = Duration.ofSeconds(1);
+    private static final UnitState FAILED_UNIT = new UnitState(
+            ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, ServiceResult.EXIT_CODE, 1, 0);
+
     /** A cluster state, its expected verdicts, and one expected reason. */
     record Case(ClusterFixture fixture, Verdict cluster, Verdict node, String reason) {
         @Override
@@ -240,17 +243,33 @@ class VerdictsTest {
 
     @Test
     void report_localProblem_affectsOnlyNodeVerdict() {
-        UnitState failed = new UnitState(
-                ActiveState.FAILED, "failed", Optional.empty(), Optional.empty(), 0, ServiceResult.EXIT_CODE, 1, 0);
         assertNode(
                 DEGRADED,
                 "etcd serves, but was started outside its unit. etcd.service has failed (Result: exit-code).",
-                threeMembers().unit(Optional.of(failed)));
+                threeMembers().unit(Optional.of(FAILED_UNIT)));
         assertNode(
                 DEGRADED,
                 "Cannot read the state of etcd.service: systemctl timed out after 5 s",
                 threeMembers().unit(Optional.empty()));
         assertNode(UNAVAILABLE, "This host has left cluster", threeMembers().removed(1));
+    }
+
+    @Test
+    void report_etcdOutsideItsUnit_advisesStopOnlyIfQuorumRemains() {
+        assertEquals(List.of(false, false), findManualSteps(threeMembers()));
+        assertEquals(List.of(false, false), findManualSteps(ClusterFixture.of(5)));
+        assertEquals(List.of(true), findManualSteps(ClusterFixture.of(1)));
+        assertEquals(List.of(true), findManualSteps(ClusterFixture.of(2)));
+        assertEquals(List.of(true), findManualSteps(threeMembers().unreachable(2)));
+    }
+
+    /** Returns for each step about the failed unit of a serving member whether it has no command. */
+    private static List<Boolean> findManualSteps(ClusterFixture fixture) {
+        return TestReports.of(fixture.unit(Optional.of(FAILED_UNIT)).observation(), RECENT_AGE).reasons().stream()
+                .filter(reason -> reason.is(DiagnosisId.UNIT_STATE))
+                .flatMap(reason -> reason.next().stream())
+                .map(NextStep::isManual)
+                .toList();
     }
 
     private void assertNode(Verdict verdict, String reason, ClusterFixture fixture) {
