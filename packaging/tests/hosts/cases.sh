@@ -170,7 +170,7 @@ case_run_binary_replaced() {
     boot_host
     expect_healthy
     on_host host1 sh -c 'cp /usr/bin/etcd /usr/bin/etcd.new && echo >>/usr/bin/etcd.new && mv -f /usr/bin/etcd.new /usr/bin/etcd && systemctl restart etcd-agent'
-    expect_health "reports the replaced etcd binary" 'restart-pending[)]: Restart pending: /usr/bin/etcd was replaced.*rolling-restart'
+    expect_health "reports the replaced etcd binary" 'Restart pending: /usr/bin/etcd was replaced.*rolling-restart'
 }
 
 # etcd-io/etcd#12887

@@ -34,7 +34,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterEach;
@@ -352,22 +351,14 @@ final class RebuildIT {
 
     /** Waits until the first agent has recorded the member's current Raft index. */
     private void awaitHighWaterMark(TestAgent member) {
-        long index = extractNumber(
+        long index = TestAgent.findNumber(
                 "\"raftIndex\":(\\d+)", new Etcdctl(member.endpoint()).run("endpoint", "status", "-w=json"));
         Path file = first.stateDirectory().resolve("high-water.json");
         Await.until(
                 "the high-water mark is recorded",
                 TIMEOUT,
-                () -> extractNumber("(?s)\"clusterMark\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
-    }
-
-    private static long extractNumber(String pattern, String text) {
-        return Long.parseLong(Pattern.compile(pattern)
-                .matcher(text)
-                .results()
-                .findFirst()
-                .orElseThrow()
-                .group(1));
+                () -> TestAgent.findNumber("(?s)\"clusterMark\".*?\"index\":\\s*(\\d+)", Files.readString(file))
+                        >= index);
     }
 
     /** Waits for a new leader, because etcd loses the writes that it forwards to a dead one. */

@@ -411,7 +411,8 @@ public final class TestAgent {
                         && findNumber("(?s)\"localMark\".*?\"index\":\\s*(\\d+)", Files.readString(file)) >= index);
     }
 
-    private static long findNumber(String regex, String text) {
+    /** Returns the first group of the first match as a number. */
+    public static long findNumber(String regex, String text) {
         return Long.parseLong(Pattern.compile(regex)
                 .matcher(text)
                 .results()

@@ -107,8 +107,8 @@ public record HealthReports(
         List<Concern> others = new ArrayList<>();
         // A diagnosis says what keeps the agent out, and includes what the preflight has found.
         boolean shutOut = !diagnosis.isEmpty() && view.quorum() == Quorum.UNKNOWN;
-        boolean blocked = !diagnosis.isEmpty()
-                && !localChecks.preflight().latestReport().restartBlockers().isEmpty();
+        boolean blocked =
+                !localChecks.preflight().latestReport().restartBlockers().isEmpty();
         for (Notice problem : agentProblems.find(view, spelling)) {
             others.add(Concern.of(DiagnosisId.AGENT_SETUP, Harm.IMPAIRMENT, problem.summary())
                     .local()
@@ -117,7 +117,13 @@ public record HealthReports(
         }
         checks.stream()
                 .flatMap(check -> Warnings.of(check, view).stream())
-                .forEach(check -> others.add(check.consequenceIf(blocked && check.id() == DiagnosisId.PREFLIGHT)));
+                .forEach(check -> others.add(check.consequenceIf(blocked
+                        && switch (check.id()) {
+                            case PREFLIGHT -> !diagnosis.isEmpty();
+                            // Its step is the restart that would fail.
+                            case RESTART_PENDING -> true;
+                            default -> false;
+                        })));
         describePendingWork(view).ifPresent(others::add);
         others.addAll(warnings.describe(differences.agents(), view));
         Optional<RolloutView> rollout = rollouts.active();
@@ -151,9 +157,7 @@ public record HealthReports(
     }
 
     private Optional<StoredDisruption> record() {
-        return cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Present present
-                ? Optional.of(present.stored())
-                : Optional.empty();
+        return cluster.sharedState().disruption().state().record();
     }
 
     /**

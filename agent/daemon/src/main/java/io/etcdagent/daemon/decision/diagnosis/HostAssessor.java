@@ -10,7 +10,6 @@ import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
-import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
@@ -112,8 +111,6 @@ public final class HostAssessor {
     }
 
     private Optional<Disruption> cachedDisruption() {
-        return cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Present present
-                ? Optional.of(present.stored().disruption())
-                : Optional.empty();
+        return cluster.sharedState().disruption().state().record().map(StoredDisruption::disruption);
     }
 }

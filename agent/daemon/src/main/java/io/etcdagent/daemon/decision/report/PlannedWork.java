@@ -74,8 +74,7 @@ public final class PlannedWork {
         Optional<RolloutView> rollout = active.filter(found -> found.state() == RolloutState.RUNNING
                 && found.membersInState(RolloutMemberState.RUNNING).stream()
                         .anyMatch(turn -> turn.id().equals(record.memberId())));
-        String context = rollout.map(RolloutView::describeProgress)
-                .orElse("since " + record.since() + (record.reason().isEmpty() ? "" : ", reason: " + record.reason()));
+        String context = rollout.map(RolloutView::describeProgress).orElseGet(record::describeOrigin);
         String state = record.isCompletedStop() ? describeStop(member, view) : record.describeState();
         return Concern.of(
                         DiagnosisId.MAINTENANCE,

@@ -73,7 +73,7 @@ public final class Warnings {
         return summarize(id).isPresent();
     }
 
-    /** Returns the warning about another member, in fixed words. Empty if the ID is not one about a host. */
+    /** Returns the warning about another member, whose agent publishes only the ID. Empty if the ID is not one about a host. */
     public static Optional<Concern> of(DiagnosisId id, Member member, NextStep step) {
         return summarize(id).map(summary -> {
             Concern concern = Concern.of(
@@ -84,7 +84,7 @@ public final class Warnings {
         });
     }
 
-    /** Returns a problem for a critical check, and a warning for one that warns. */
+    /** Returns a problem for a critical check, and a warning for one that warns. The check must be one of this agent. */
     public static Optional<Concern> of(CheckView check, ClusterView view) {
         if (check.state() != CheckState.CRITICAL && check.state() != CheckState.WARNING) {
             return Optional.empty();

@@ -75,8 +75,12 @@ public final class DisruptionRecord {
 
         /** Returns a sentence without a final period, which says what the member is doing and why. */
         public String describe() {
-            return memberName + " " + describeState() + " (since " + since
-                    + (reason.isEmpty() ? "" : ", reason: " + reason) + ")";
+            return memberName + " " + describeState() + " (" + describeOrigin() + ")";
+        }
+
+        /** Says since when the member is down, and why. */
+        public String describeOrigin() {
+            return "since " + since + (reason.isEmpty() ? "" : ", reason: " + reason);
         }
 
         /** Like {@link #describe}, with what the log needs to trace the record. */

@@ -40,6 +40,11 @@ public final class SharedState extends EtcdFailover implements AutoCloseable {
         /** The result of the last successful read. */
         public sealed interface State {
 
+            /** Returns the record, if there is one that this agent can read. */
+            default Optional<DisruptionRecord.StoredDisruption> record() {
+                return this instanceof Present present ? Optional.of(present.stored()) : Optional.empty();
+            }
+
             record NeverRead() implements State {}
 
             record Absent() implements State {}

@@ -262,17 +262,7 @@ public final class NodeMonitor implements AutoCloseable {
         if (refreshRequested && last != null) {
             // No scrape and no sample, because the rates need some time between two.
             refreshRequested = false;
-            Sources sources = sourcesSupplier.get();
-            latest = new NodeMeasurements(
-                    last.etcdMetrics(),
-                    last.etcdMetricsFailure(),
-                    last.quota(),
-                    last.autoCompaction(),
-                    history,
-                    readVolumes(sources.directories()),
-                    readCertificates(sources.certificates()),
-                    ProcessStats.read(etcdPid.getAsLong()),
-                    last.timestampNanos());
+            latest = measureHost(sourcesSupplier.get(), last.etcdMetricsFailure(), last.quota(), last.timestampNanos());
         }
         if (nextSample.isExpired()) {
             nextSample = time.after(sample());
@@ -380,16 +370,26 @@ public final class NodeMonitor implements AutoCloseable {
         } catch (IOException e) {
             failure = Optional.of("cannot read etcd's metrics: " + e.getMessage());
         }
-        latest = new NodeMeasurements(
-                failure.isPresent() ? List.of() : List.copyOf(metrics),
+        latest = measureHost(
+                sources,
                 failure,
                 quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : sources.quota(),
+                time.nanos());
+    }
+
+    /** Adds the disks, the certificates and the process to the last scrape. */
+    private NodeMeasurements measureHost(
+            Sources sources, Optional<String> failure, OptionalLong quota, long scrapeNanos) {
+        return new NodeMeasurements(
+                failure.isPresent() ? List.of() : List.copyOf(metrics),
+                failure,
+                quota,
                 sources.autoCompaction(),
                 history,
                 readVolumes(sources.directories()),
                 readCertificates(sources.certificates()),
                 ProcessStats.read(etcdPid.getAsLong()),
-                time.nanos());
+                scrapeNanos);
     }
 
     private List<DiskSpace> readVolumes(List<Path> directories) {
