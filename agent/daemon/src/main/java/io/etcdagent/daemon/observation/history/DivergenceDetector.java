@@ -138,12 +138,22 @@ public final class DivergenceDetector implements AutoCloseable {
         boolean stands = findings.equals(current.findings());
         boolean contradicted = history.differences().entrySet().stream()
                 .anyMatch(pair -> pair.getValue() != (stands && current.separates(pair.getKey())));
-        if (contradicted && nextComparison.isExpired()) {
+        if ((contradicted || hasReturned(findings, current, view)) && nextComparison.isExpired()) {
             history.clear();
             request.set(Optional.of(view));
             loop.wake();
         }
         return view.withFindings(findings);
+    }
+
+    /** Returns whether a suspect that was down during the last comparison is back. It may have been repaired. */
+    private static boolean hasReturned(List<Finding> findings, Verdict verdict, ClusterView view) {
+        return findings.stream()
+                .flatMap(finding -> finding.suspects(view).stream())
+                .filter(id -> verdict.groups().stream()
+                        .noneMatch(group -> group.members().contains(id)))
+                .anyMatch(id -> comparableMembers(view).stream()
+                        .anyMatch(member -> member.member().id().equals(id)));
     }
 
     /** Returns the findings about the current cluster and members. A replacement or a rebuild changes the ID. */

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
@@ -157,6 +158,40 @@ class DivergenceDetectorIT {
             assertEquals(
                     List.of(new MemberId(follower.id())),
                     view.findings().stream().map(Finding::member).toList());
+        }
+    }
+
+    @Test
+    @Tag("long")
+    void apply_lastMemberIsRepairedAfterOthersWereCompared_clearsFinding() throws Exception {
+        try (LocalCluster cluster = LocalCluster.plain(3);
+                TestConnections connections = TestConnections.plain();
+                TestObserver observer = TestObserver.forMember(cluster.leader(), directory)) {
+            EtcdProcess absent = cluster.followers().get(0);
+            MemberId present = new MemberId(cluster.followers().get(1).id());
+            MemberStatus leader = connections.to(cluster.leader()).status(TIMEOUT);
+            new StateFile<>(directory.resolve("divergence.json"), DivergenceDetector.Saved.class)
+                    .write(
+                            new DivergenceDetector.Saved(
+                                    leader.clusterId().hex(),
+                                    List.of(new MemberId(absent.id()).hex(), present.hex()),
+                                    List.of(leader.memberId().hex())),
+                            "");
+            absent.stop();
+            try (DivergenceDetector detector = new DivergenceDetector(connections, directory, new SystemTime())) {
+                detector.start();
+                Await.until(
+                        "one member is cleared",
+                        TIMEOUT,
+                        () -> detector.apply(observer.observe()).findings().size() == 1);
+
+                absent.start();
+
+                Await.until(
+                        "both are cleared",
+                        TIMEOUT,
+                        () -> detector.apply(observer.observe()).findings().isEmpty());
+            }
         }
     }
 
