@@ -288,11 +288,19 @@ public final class OtherClusterDetector implements AutoCloseable {
             return !isEndpoint(view, url);
         }
         for (URI endpoint : view.servingEndpoints()) {
-            if (fetchConfirmedList(endpoint).equals(currentList)) {
+            // A member's URLs may have been updated since the check.
+            MemberList ownList = fetchConfirmedList(endpoint);
+            if (ownList.clusterId().equals(list.clusterId())
+                    && ids(ownList).equals(ids(currentList))
+                    && !ownList.equals(list)) {
                 return fetchConfirmedList(url).equals(list);
             }
         }
         return false;
+    }
+
+    private static List<MemberId> ids(MemberList list) {
+        return list.members().stream().map(Member::id).toList();
     }
 
     /**

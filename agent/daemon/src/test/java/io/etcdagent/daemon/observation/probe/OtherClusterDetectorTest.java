@@ -68,6 +68,18 @@ class OtherClusterDetectorTest {
     }
 
     @Test
+    void scan_ownMemberWasUpdatedSinceCheck_stillFindsFork() {
+        ClusterFixture fixture = ClusterFixture.of(2);
+        MemberList fork = new MemberList(ClusterFixture.CLUSTER_ID, List.of(ClusterFixture.member(2, "m2", false)));
+        MemberList updated = new MemberList(ClusterFixture.CLUSTER_ID, List.of(ClusterFixture.member(1, "new", false)));
+        OtherClusterDetector otherClusters = withMemberLists(fixture, url -> url.equals(M2_URL) ? fork : updated);
+        otherClusters.scan();
+        fixture.removed(2);
+
+        assertEquals(Map.of(M2_URL, fork), otherClusters.scan());
+    }
+
+    @Test
     void scan_unrelatedClusterOnRemovedHost_isIgnored() {
         ClusterFixture fixture = ClusterFixture.of(3);
         MemberList unrelated = new MemberList(new ClusterId(0x1f), List.of(ClusterFixture.member(9, "x", false)));
