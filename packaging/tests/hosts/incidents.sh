@@ -256,7 +256,7 @@ scenario_incident_connection_leak() {
     assert make_leader host1 && assert add_drop_in host3 etcd.service '[Service]' LimitNOFILE=512 &&
         assert exits_with 0 ctl host3 restart --settle 0 &&
         assert await 120 on_host_quietly host3 grep -q scenario.conf /var/lib/etcd-agent/last-good.json &&
-        start_fault hold_connections host3 400 || return 1
+        start_fault hold_connections host3 420 || return 1
     for name in host3 host1; do
         names_cause "$name" 'degraded: etcd on host3 is out of file descriptors' && assert output_lacks firewall || return 1
     done
@@ -375,8 +375,8 @@ etcd_pid() { ip netns pids "ea-$run_id-$1" | xargs ps -o pid=,comm= -p | awk '$2
 # limit_files HOST COUNT: etcd reserves 150 descriptors for itself.
 limit_files() { on_host "$1" setpriv --reuid etcd --regid etcd --clear-groups prlimit --pid "$(main_pid "$1" etcd)" --nofile="$2:"; }
 
-# hold_connections HOST COUNT: opens connections to the client port, and never closes them. Each makes a request, because
-# etcd closes a connection without a handshake (etcd-io/etcd#22130). Those beyond etcd's limit keep waiting for theirs.
+# hold_connections HOST COUNT: opens connections to the client port, and never closes them. Each makes a request at once, because
+# etcd closes a connection after 10 s without a handshake (etcd-io/etcd#22130). Those beyond etcd's limit keep waiting for theirs.
 hold_connections() {
     exec ip netns exec "$bridge_netns" python3 -c '
 import signal, socket, ssl, sys
@@ -384,10 +384,13 @@ address, count, directory = sys.argv[1:]
 tls = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
 tls.load_verify_locations(f"{directory}/ca.pem")
 tls.load_cert_chain(f"{directory}/client.pem", f"{directory}/client-key.pem")
-held = [socket.create_connection((address, 2379)) for _ in range(int(count))]
-for index, connection in enumerate(held):
-    held[index] = tls.wrap_socket(connection, server_hostname=address)
-    held[index].sendall(b"GET /version HTTP/1.1\r\nHost: etcd\r\n\r\n")
+held = []
+try:
+    while len(held) < int(count):
+        held.append(tls.wrap_socket(socket.create_connection((address, 2379), timeout=3), server_hostname=address))
+        held[-1].sendall(b"GET /version HTTP/1.1\r\nHost: etcd\r\n\r\n")
+except TimeoutError:
+    held += [socket.create_connection((address, 2379)) for _ in range(int(count) - len(held))]
 signal.pause()' "$(host_address "$1")" "$2" "$ca_directory"
 }
 
