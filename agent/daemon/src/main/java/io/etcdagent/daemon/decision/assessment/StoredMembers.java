@@ -45,10 +45,7 @@ public final class StoredMembers implements Bootstrap {
                 return Optional.empty();
             }
             List<Member> members =
-                    MvccStore.read(MemberFiles.databaseFile(dataDirectory), MvccStore::members)
-                            .value()
-                            .members()
-                            .stream()
+                    MvccStore.read(MemberFiles.databaseFile(dataDirectory), StoredMembers::readMembers).value().stream()
                             .map(stored -> toMember(stored, settings, localEndpoint))
                             .toList();
             MemberList list = new MemberList(data.cluster().get(), members);
@@ -66,6 +63,21 @@ public final class StoredMembers implements Bootstrap {
         } finally {
             reading.set(false);
         }
+    }
+
+    /**
+     * Counts all members of a 3.5 cluster as voters. Up to 3.5.19, a promotion does not reach the database (etcd-io/etcd#19557), so
+     * every member that has joined or was recovered is a learner there.
+     */
+    private static List<StoredMember> readMembers(MvccStore store) throws IOException, CorruptionException {
+        boolean unreliable = store.clusterVersion()
+                .filter(version -> version.startsWith("3.5."))
+                .isPresent();
+        return store.members().members().stream()
+                .map(member -> unreliable
+                        ? new StoredMember(member.id(), member.name(), member.peerUrls(), member.clientUrls(), false)
+                        : member)
+                .toList();
     }
 
     /**
