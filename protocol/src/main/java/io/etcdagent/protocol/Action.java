@@ -9,6 +9,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /** One command of a {@link Step}, as a value. The commands of etcd-agentctl are spelled here, and nowhere else. */
 public sealed interface Action {
@@ -299,20 +300,25 @@ public sealed interface Action {
     /**
      * Runs etcdctl.
      *
-     * @param connection its options for the endpoints and the TLS files, by their names without dashes
+     * @param connection its options for the endpoints, the TLS files and the user, by their names without dashes
+     * @param passwordFile has the password of the connection's user in its first line, or null if none is needed
      * @param arguments unquoted
      * @param input the lines of its standard input, or none
      */
-    record Etcdctl(List<Map.Entry<String, String>> connection, List<String> arguments, List<String> input)
+    record Etcdctl(
+            List<Map.Entry<String, String>> connection,
+            @Nullable Path passwordFile,
+            List<String> arguments,
+            List<String> input)
             implements Action {
 
         /** Returns the command with the given arguments, on the same connection. */
         public Etcdctl with(String... newArguments) {
-            return new Etcdctl(connection, List.of(newArguments), input);
+            return new Etcdctl(connection, passwordFile, List.of(newArguments), input);
         }
 
         public Etcdctl withInput(List<String> lines) {
-            return new Etcdctl(connection, arguments, lines);
+            return new Etcdctl(connection, passwordFile, arguments, lines);
         }
 
         /** Returns the command line. It sets variables, because etcdctl rejects a flag whose variable is also set. */
@@ -322,7 +328,11 @@ public sealed interface Action {
                     .map(option -> "ETCDCTL_" + option.getKey().toUpperCase(Locale.ROOT) + "="
                             + ShellWords.quote(option.getValue()) + " ")
                     .collect(Collectors.joining());
-            return pipe + variables + program + " " + ShellWords.join(arguments);
+            // The shell reads the password, so that it is neither printed nor among the arguments of a process.
+            String password = passwordFile == null
+                    ? ""
+                    : "ETCDCTL_PASSWORD=\"$(head -n 1 " + ShellWords.quote(passwordFile) + ")\" ";
+            return pipe + variables + password + program + " " + ShellWords.join(arguments);
         }
 
         @Override

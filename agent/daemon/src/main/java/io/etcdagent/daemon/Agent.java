@@ -36,6 +36,7 @@ import io.etcdagent.daemon.decision.preflight.SetupChecks;
 import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.decision.report.IncidentHistory;
 import io.etcdagent.daemon.decision.report.Verdicts;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
@@ -95,7 +96,6 @@ import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
-import io.etcdagent.daemon.operation.member.EtcdctlFactory;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;
@@ -492,7 +492,7 @@ public final class Agent implements AutoCloseable {
                 connections,
                 this::endpoint,
                 this::listenUrls,
-                new EtcdctlFactory(identity),
+                urls -> EtcdctlCommand.asAgent(urls, config.tls(), config.login()),
                 () -> host.preflight().check(cluster.checkedView()),
                 pendingRestart::check,
                 identity::configuredMember,

@@ -2,6 +2,8 @@ package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.ProblemType;
+import io.etcdagent.daemon.decision.advice.SpacePlanner;
+import io.etcdagent.daemon.decision.advice.SpaceUsage;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.Recommendation;
@@ -19,6 +21,7 @@ import io.etcdagent.daemon.observation.monitor.HealthMonitor;
 import io.etcdagent.daemon.observation.monitor.HealthMonitor.HealthCheckException;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.Operations;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -37,6 +40,7 @@ import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.Semaphore;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -194,6 +198,20 @@ public final class HealthApi implements AgentApi.Health {
             log.debug("The agents are unknown: {}", e.getMessage());
             return view;
         }
+    }
+
+    /** Returns the local member's quota in bytes, or empty if it has none or it is unknown. Does not block. */
+    public OptionalLong quotaBytes() {
+        return reports.localChecks().node().quotaBytes();
+    }
+
+    /** Returns the steps that the local member's database needs, in order. Waits for a new health check. */
+    public List<NextStep> spaceSteps(SpaceUsage usage) {
+        // The alarm may have been raised or cleared a moment ago.
+        refresh();
+        Spelling spelling = reports.spelling();
+        return spelling.spell(new SpacePlanner(monitor.latest().cluster(), quotaBytes())
+                .plan(usage, services.localEtcd().etcdctlForAnyVoter(), spelling.supervisor()));
     }
 
     @Override

@@ -1,7 +1,9 @@
 package io.etcdagent.daemon.decision.steps;
 
+import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.Action.Etcdctl;
 import java.net.URI;
@@ -23,17 +25,37 @@ public final class EtcdctlCommand {
     }
 
     public static Etcdctl of(List<URI> urls, Optional<LocalMember> localMember) {
-        List<Map.Entry<String, String>> options = Stream.of(
-                        Map.entry("endpoints", urls.stream().map(URI::toString).collect(Collectors.joining(","))),
-                        option("cacert", localMember.flatMap(LocalMember::ca)),
-                        option("cert", localMember.flatMap(LocalMember::certificate)),
-                        option("key", localMember.flatMap(LocalMember::key)))
-                .filter(option -> !option.getValue().isEmpty())
-                .toList();
-        return new Etcdctl(options, List.of(), List.of());
+        return of(
+                urls,
+                localMember.flatMap(LocalMember::ca).map(SourcedValue::value),
+                localMember.flatMap(LocalMember::certificate).map(SourcedValue::value),
+                localMember.flatMap(LocalMember::key).map(SourcedValue::value),
+                Optional.empty());
     }
 
-    private static Map.Entry<String, String> option(String name, Optional<SourcedValue<Path>> file) {
-        return Map.entry(name, file.map(path -> path.value().toString()).orElse(""));
+    /** Returns a command with the agent's own credentials, which etcd accepts even if it requires authentication. */
+    public static Etcdctl asAgent(List<URI> urls, Optional<TlsFiles> tls, Optional<EtcdLogin> login) {
+        return of(urls, tls.map(TlsFiles::ca), tls.flatMap(TlsFiles::cert), tls.flatMap(TlsFiles::key), login);
+    }
+
+    private static Etcdctl of(
+            List<URI> urls,
+            Optional<Path> ca,
+            Optional<Path> certificate,
+            Optional<Path> key,
+            Optional<EtcdLogin> login) {
+        List<Map.Entry<String, String>> options = Stream.of(
+                        Map.entry("endpoints", urls.stream().map(URI::toString).collect(Collectors.joining(","))),
+                        option("cacert", ca),
+                        option("cert", certificate),
+                        option("key", key),
+                        Map.entry("user", login.map(EtcdLogin::user).orElse("")))
+                .filter(option -> !option.getValue().isEmpty())
+                .toList();
+        return new Etcdctl(options, login.map(EtcdLogin::passwordFile).orElse(null), List.of(), List.of());
+    }
+
+    private static Map.Entry<String, String> option(String name, Optional<Path> file) {
+        return Map.entry(name, file.map(Path::toString).orElse(""));
     }
 }

@@ -197,6 +197,14 @@ public final class NodeMonitor implements AutoCloseable {
                 time.nanos() - latest().map(NodeMeasurements::timestampNanos).orElse(startNanos));
     }
 
+    /** Returns the quota in bytes as it was last measured, or empty if there is none or it is unknown. */
+    public OptionalLong quotaBytes() {
+        return latest().stream()
+                .flatMapToLong(measured -> measured.quota().stream())
+                .filter(bytes -> bytes > 0)
+                .findFirst();
+    }
+
     /** Queries etcd for its current quota, which may have been raised since the last measurement. */
     public OptionalLong currentQuota() {
         try {

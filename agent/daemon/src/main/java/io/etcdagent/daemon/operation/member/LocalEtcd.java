@@ -19,6 +19,7 @@ import io.etcdagent.protocol.Action.Etcdctl;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** The etcd member on this host: its unit, client endpoint, configuration and identity. */
@@ -28,7 +29,7 @@ public final class LocalEtcd {
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
     private final Supplier<List<URI>> listenUrls;
-    private final EtcdctlFactory etcdctl;
+    private final Function<List<URI>, Etcdctl> etcdctl;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
@@ -41,7 +42,7 @@ public final class LocalEtcd {
             EtcdConnections connections,
             Supplier<URI> endpoint,
             Supplier<List<URI>> listenUrls,
-            EtcdctlFactory etcdctl,
+            Function<List<URI>, Etcdctl> etcdctl,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Supplier<Optional<ConfiguredMember>> configuredMember,
@@ -85,7 +86,13 @@ public final class LocalEtcd {
 
     /** Returns an etcdctl command for one endpoint, or else for the voters that served at the last check. */
     public Etcdctl etcdctl(Optional<URI> memberEndpoint) {
-        return etcdctl.create(memberEndpoint.map(List::of).orElseGet(latestView()::servingEndpoints));
+        return etcdctl.apply(memberEndpoint.map(List::of).orElseGet(latestView()::servingEndpoints));
+    }
+
+    /** Returns an etcdctl command for just one serving voter, which keeps it short. */
+    public Etcdctl etcdctlForAnyVoter() {
+        List<URI> serving = latestView().servingEndpoints();
+        return etcdctl(Optional.of(serving.isEmpty() || serving.contains(endpoint()) ? endpoint() : serving.get(0)));
     }
 
     /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */

@@ -2,12 +2,12 @@ package io.etcdagent.daemon.operation.engine;
 
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.assessment.DataInspector;
-import io.etcdagent.daemon.decision.assessment.LocalIdentity;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
@@ -38,7 +38,6 @@ import io.etcdagent.daemon.operation.ResumableOperation;
 import io.etcdagent.daemon.operation.catalog.OperationCatalog;
 import io.etcdagent.daemon.operation.maintenance.StorageLimits;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
-import io.etcdagent.daemon.operation.member.EtcdctlFactory;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;
@@ -96,8 +95,7 @@ public final class TestEngine {
                 connections,
                 fixture::endpoint,
                 List::of,
-                new EtcdctlFactory(
-                        new LocalIdentity(Optional::empty, ClusterFixture.of(3)::cluster, EngineFixture.NODE.host())),
+                urls -> EtcdctlCommand.of(urls, Optional.empty()),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
                 () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),

@@ -1,0 +1,19 @@
+package io.etcdagent.daemon.decision.advice;
+
+/**
+ * What fills the local member's database. Whatever the three parts leave of the file is overhead.
+ *
+ * @param fileBytes the size that etcd compares with its quota
+ * @param liveBytes the current keys and values of the whole database
+ * @param oldRevisionBytes what a compaction at {@code revision} would discard
+ * @param freeBytes the free pages, which a defragmentation releases
+ * @param revision the revision that was measured
+ */
+public record SpaceUsage(long fileBytes, long liveBytes, long oldRevisionBytes, long freeBytes, long revision) {
+
+    /** Estimates the pages that a compaction frees: the old revisions, and their share of the overhead. */
+    long compactableBytes() {
+        double share = oldRevisionBytes / (double) Math.max(1, liveBytes + oldRevisionBytes);
+        return Math.round(share * (fileBytes - freeBytes));
+    }
+}
