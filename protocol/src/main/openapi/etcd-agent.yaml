@@ -680,18 +680,21 @@ paths:
     get:
       operationId: prefixes
       x-role: inspect
-      summary: Summarize the keys under a prefix as a tree of slash-delimited prefixes
+      summary: Measure what takes the space of the database, by slash-delimited prefix
       description: |
-        Uses the same line format as /v1/keys, with one line per prefix. Prefixes are sorted largest first, and each is
-        followed by its children. If there are too many prefixes to fit in memory, the smallest children of a prefix are
-        merged into one entry.
+        Uses the same line format as /v1/keys. The header is followed by any number of `progress` lines, one `usage` line,
+        and one line per key or prefix, largest first. Each key is counted in exactly one of them. If there are too many
+        prefixes to fit in memory, the smallest are counted in their parent's line.
+
+        Old revisions are measured in the local member's database file. If that is not possible, the keys are read through
+        etcd's API, and `usage.limitation` says why. A member without a leader is read as with consistency=s.
       parameters:
         - $ref: "#/components/parameters/Prefix"
         - name: depth
           in: query
           example: 3
-          description: The number of prefix levels below the requested prefix.
-          schema: { type: integer, format: int32, minimum: 0, maximum: 32, default: 2 }
+          description: The level below the requested prefix at which to split. By default, up to ten lines descend to where the bytes are.
+          schema: { type: integer, format: int32, minimum: 0, maximum: 32 }
         - $ref: "#/components/parameters/Revision"
         - $ref: "#/components/parameters/Consistency"
       responses:
@@ -2060,6 +2063,8 @@ components:
       properties:
         header: { $ref: "#/components/schemas/InspectHeader" }
         key: { $ref: "#/components/schemas/KeyView" }
+        progress: { $ref: "#/components/schemas/ReadProgress" }
+        usage: { $ref: "#/components/schemas/DatabaseUsage" }
         prefixSize: { $ref: "#/components/schemas/PrefixSizeView" }
         lease: { $ref: "#/components/schemas/LeaseView" }
         event: { $ref: "#/components/schemas/EventView" }
@@ -2104,17 +2109,35 @@ components:
         size: { type: integer, format: int64, description: The value size in bytes. Absent if it was not requested or the value exceeds the agent's limit. }
         value: { type: string, contentEncoding: base64, description: "The value, truncated to the requested length." }
 
-    PrefixSizeView:
-      description: Statistics for the keys under a prefix.
+    ReadProgress:
+      description: The progress of a long read.
       type: object
-      required: [prefix, depth, keys, bytes, maxModRevision]
+      required: [bytes]
+      properties:
+        bytes: { type: integer, format: int64, description: "How much has been read. It can exceed the size of the database, if that is read more than once." }
+
+    DatabaseUsage:
+      description: What takes the space of one member's database. The rest is free pages, overhead, and revisions after that of the header.
+      type: object
+      required: [databaseBytes, next]
+      properties:
+        databaseBytes: { type: integer, format: int64, description: The size that counts toward the quota. }
+        quotaBytes: { type: integer, format: int64, description: Absent if the quota is unknown or disabled. }
+        liveBytes: { type: integer, format: int64, description: The size of all current keys and values. Absent if only a prefix was read. }
+        oldRevisionBytes: { type: integer, format: int64, description: The stored size of what a compaction would free. Absent if it was not measured. }
+        limitation: { type: string, description: Why old revisions were not measured. }
+        next: { type: array, items: { $ref: "#/components/schemas/NextStep" }, description: "The steps that free space, if that is needed." }
+
+    PrefixSizeView:
+      description: The totals of one key or prefix. Each key is counted in exactly one line of a stream.
+      type: object
+      required: [prefix, remainder, keys, bytes]
       properties:
         prefix: { type: string, contentEncoding: base64 }
-        depth: { type: integer, format: int32, description: 0 for the requested prefix. }
-        keys: { type: integer, format: int64 }
-        bytes: { type: integer, format: int64, description: The total size of the keys and values. }
-        maxModRevision: { type: integer, format: int64, description: The highest modRevision. May be 0 for merged prefixes. }
-        mergedPrefixes: { type: integer, format: int64, description: The number of small prefixes merged into this entry. Absent for a single prefix. }
+        remainder: { type: boolean, description: "Whether some keys with this prefix are counted in other lines, and not in this one." }
+        keys: { type: integer, format: int64, description: The number of current keys. }
+        bytes: { type: integer, format: int64, description: The size of the current keys and values. }
+        oldRevisionBytes: { type: integer, format: int64, description: The stored size of overwritten and deleted revisions. Absent if it was not measured. }
 
     LeaseView:
       description: A lease.

@@ -6,12 +6,15 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * One line of a data stream. Exactly one component is set. A stream consists of a header, any number of keys, prefixes,
- * leases or events, and finally a trailer or a problem. A stream without that last line is truncated.
+ * leases or events, and finally a trailer or a problem. A stream without that last line is truncated. The prefixes
+ * follow any number of progress lines and one line about the whole database.
  */
 @Json
 public record InspectLine(
         @Nullable InspectHeader header,
         @Nullable KeyView key,
+        @Nullable ReadProgress progress,
+        @Nullable DatabaseUsage usage,
         @Nullable PrefixSizeView prefixSize,
         @Nullable LeaseView lease,
         @Nullable EventView event,
@@ -19,31 +22,39 @@ public record InspectLine(
         @Nullable Problem problem) {
 
     public static InspectLine of(InspectHeader header) {
-        return new InspectLine(header, null, null, null, null, null, null);
+        return new InspectLine(header, null, null, null, null, null, null, null, null);
     }
 
     public static InspectLine of(KeyView key) {
-        return new InspectLine(null, key, null, null, null, null, null);
+        return new InspectLine(null, key, null, null, null, null, null, null, null);
+    }
+
+    public static InspectLine of(ReadProgress progress) {
+        return new InspectLine(null, null, progress, null, null, null, null, null, null);
+    }
+
+    public static InspectLine of(DatabaseUsage usage) {
+        return new InspectLine(null, null, null, usage, null, null, null, null, null);
     }
 
     public static InspectLine of(PrefixSizeView prefixSize) {
-        return new InspectLine(null, null, prefixSize, null, null, null, null);
+        return new InspectLine(null, null, null, null, prefixSize, null, null, null, null);
     }
 
     public static InspectLine of(LeaseView lease) {
-        return new InspectLine(null, null, null, lease, null, null, null);
+        return new InspectLine(null, null, null, null, null, lease, null, null, null);
     }
 
     public static InspectLine of(EventView event) {
-        return new InspectLine(null, null, null, null, event, null, null);
+        return new InspectLine(null, null, null, null, null, null, event, null, null);
     }
 
     public static InspectLine of(InspectTrailer trailer) {
-        return new InspectLine(null, null, null, null, null, trailer, null);
+        return new InspectLine(null, null, null, null, null, null, null, trailer, null);
     }
 
     public static InspectLine of(Problem problem) {
-        return new InspectLine(null, null, null, null, null, null, problem);
+        return new InspectLine(null, null, null, null, null, null, null, null, problem);
     }
 
     /**
@@ -77,22 +88,49 @@ public record InspectLine(
             @Nullable String value) {}
 
     /**
-     * Statistics for the keys under a prefix.
+     * The progress of a long read.
      *
-     * @param prefix the base64-encoded prefix
-     * @param depth the number of levels below the requested prefix
-     * @param keys the number of keys
-     * @param bytes the total size of the keys and values
-     * @param mergedPrefixes the number of small prefixes merged into this entry, or null for a single prefix
+     * @param bytes how much has been read. It can exceed the size of the database, if that is read more than once
+     */
+    @Json
+    public record ReadProgress(long bytes) {}
+
+    /**
+     * What takes the space of one member's database. The rest of it is free pages, and what etcd stores besides keys
+     * and values. Revisions after that of the header are part of the rest.
+     *
+     * @param databaseBytes the size that counts toward the quota
+     * @param quotaBytes null if the quota is unknown or disabled
+     * @param liveBytes the size of all current keys and values, or null if only a prefix was read
+     * @param oldRevisionBytes the stored size of what a compaction would free, or null if it was not measured
+     * @param limitation why old revisions were not measured
+     * @param next the steps that free space, if that is needed
+     */
+    @Json
+    public record DatabaseUsage(
+            long databaseBytes,
+            @Nullable Long quotaBytes,
+            @Nullable Long liveBytes,
+            @Nullable Long oldRevisionBytes,
+            @Nullable String limitation,
+            List<NextStep> next) {}
+
+    /**
+     * The totals of one key or prefix. Each key is counted in exactly one line of a stream.
+     *
+     * @param prefix the base64-encoded key or prefix
+     * @param remainder whether some keys with this prefix are counted in other lines, and not in this one
+     * @param keys the number of current keys
+     * @param bytes the size of the current keys and values
+     * @param oldRevisionBytes the stored size of their overwritten and deleted revisions, or null if not measured
      */
     @Json
     public record PrefixSizeView(
             String prefix,
-            int depth,
+            boolean remainder,
             long keys,
             long bytes,
-            long maxModRevision,
-            @Nullable Long mergedPrefixes) {}
+            @Nullable Long oldRevisionBytes) {}
 
     /**
      * A lease.

@@ -6,6 +6,7 @@ import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
@@ -13,12 +14,14 @@ import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
+import java.util.Objects;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -35,12 +38,23 @@ final class DataCommandsTest extends CtlFixture {
     }
 
     @Test
-    void get_rawOnTerminal_isRejected() throws IOException {
-        FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
+    void get_rawOnTerminal_printsOnlyText() throws IOException {
+        startAgent(keyResponse("{\"a\": \"\\\"ä\"}\n\tb"), keyResponse("\u001b[2J"), keyResponse("a\u202eb"));
         tty = true;
 
-        assertEquals(2, assertErrContains("--raw cannot write to a terminal", ctl("get", "a", "--raw")));
-        assertEquals(List.of(), agent.requests());
+        assertEquals("{\"a\": \"\\\"ä\"}\n\tb\n", ctl("get", "a", "--raw").out());
+        for (int i = 0; i < 2; i++) {
+            CtlResult result = ctl("get", "a", "--raw");
+            assertEquals(1, assertErrContains("The value is not printable", result));
+            assertEquals("", result.out());
+        }
+    }
+
+    private static FakeAgent.Script keyResponse(String value) {
+        byte[] bytes = value.getBytes(StandardCharsets.UTF_8);
+        KeyView key = new KeyView(
+                "YQ==", 2, 2, 1, null, (long) bytes.length, Base64.getEncoder().encodeToString(bytes));
+        return FakeAgent.json(new KeyResponse(Objects.requireNonNull(HEADER.header()), key));
     }
 
     /** Standard output is not checked, because how much is printed before the failure depends on timing. */
@@ -63,7 +77,7 @@ final class DataCommandsTest extends CtlFixture {
 
     @Test
     void prefixes_incompleteResponse_printsNoTable() throws IOException {
-        startAgent(truncatedLines(HEADER, InspectLine.of(new PrefixSizeView("", 0, 12, 3000, 40, null))));
+        startAgent(truncatedLines(HEADER, InspectLine.of(new PrefixSizeView("", false, 12, 3000, 40L))));
 
         CtlResult result = ctl("prefixes");
 
@@ -72,10 +86,30 @@ final class DataCommandsTest extends CtlFixture {
     }
 
     @Test
-    void prefixes_mergedPrefixes_areCounted() throws IOException {
-        startAgent(lines(HEADER, InspectLine.of(new PrefixSizeView("L2E=", 2, 10, 2048, 0, 7L)), TRAILER));
+    void prefixes_readThroughApi_saysWhatIsMissing() throws IOException {
+        startAgent(lines(
+                HEADER,
+                InspectLine.of(new DatabaseUsage(58 << 20, 64L << 20, 3L << 20, null, "db does not exist", List.of())),
+                InspectLine.of(new PrefixSizeView("L2Ev", true, 10, 3 << 20, null)),
+                TRAILER));
 
-        assertEquals(0, assertOutContains(". . 7 smaller prefixes in /a\n", ctl("prefixes")));
+        CtlResult result = ctl("prefixes");
+
+        assertEquals("""
+                58.0 MiB of a 64.0 MiB quota: 3.0 live, 55.0 other revisions, free or overhead
+
+                      LIVE  OLD REVISIONS     KEYS  PREFIX
+                   3.0 MiB              ?       10  /a/ (other keys)
+                """, result.out());
+        assertEquals(0, assertErrContains("Old revisions were not measured: db does not exist.\n", result));
+    }
+
+    /** The rows of 0.4.0 include each other, so they would add up to too much. */
+    @Test
+    void prefixes_olderAgent_isReported() throws IOException {
+        startAgent(lines(HEADER, InspectLine.of(new PrefixSizeView("", false, 12, 3000, null)), TRAILER));
+
+        assertEquals(1, assertErrContains("The agent is too old", ctl("prefixes")));
     }
 
     @Test

@@ -72,9 +72,9 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("([rR]evision\":|-r)\\d+", "$1<n>");
         addRule("\\(at least \\d+ entries\\)", "(at least <n> entries)");
         // The revision columns of keys, watch and tables vary, because the agents also write to etcd.
-        addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +[-?] )", "%12s  %12s".formatted("<n>", "<n>"));
+        addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +[-?] )", "%10s  %10s".formatted("<n>", "<n>"));
         addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));
-        addRule("(?m)^(\\d+ +\\d+ B +)\\d+ +", "$1%-10s".formatted("<n>"));
+        addRule("(quota: |^<size>: )\\S+ live, \\S+ old revisions, \\S+", "$1<n> live, <n> old revisions, <n>");
         addRule("(?m)(?<=  )/etcd-agent/.*$", "<agent-keys>");
         // The members in a database file are ordered by their IDs, which differ between runs.
         addRule("members: etcd-\\d(, etcd-\\d)+", "members: <members>");

@@ -135,7 +135,7 @@ final class RequestTest extends CtlFixture {
             keys /a\\\\b\\x01                        | /v1/keys?prefix=%2Fa%5Cb%01
             keys --consistency=s --rev 7 --keys-only | /v1/keys?prefix=&revision=7&consistency=s&keysOnly=true
             leases --consistency=s                   | /v1/leases?consistency=s
-            prefixes /x                                | /v1/prefixes?prefix=%2Fx&depth=2
+            prefixes /x                                | /v1/prefixes?prefix=%2Fx
             prefixes --depth 3                         | /v1/prefixes?prefix=&depth=3
             watch ''                                 | /v1/watch?prefix=
             watch $a\\x00 --rev 7                    | /v1/watch?prefix=%24a%00&revision=7

@@ -45,6 +45,7 @@ final class SingleMemberGoldenIT {
             etcdctl.run("put", "/app/large", "x".repeat(600));
             etcdctl.run("put", "/app/users/a\\b\u0001", "\u001b[2J");
             cluster.run(node, "keys /app/");
+            cluster.run(node, "keys /app/ --detail");
             cluster.run(node, "keys /app/config --keys-only --consistency=s");
             cluster.run(node, "keys /app/config -o json");
             cluster.run(node, "keys /none/");
@@ -52,7 +53,8 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "get /app/config --raw");
             cluster.run(node, "get /app/config --rev " + firstRevision);
             cluster.run(node, "get /app/large");
-            cluster.run(node, "get /app/large --full");
+            cluster.run(node, "get /app/");
+            cluster.run(node, "get /app/ --prefix");
             cluster.run(node, "get /none");
             cluster.run(node, "get /none -o json");
             cluster.run(node, "prefixes /app/");

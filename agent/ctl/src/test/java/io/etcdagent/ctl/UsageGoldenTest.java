@@ -62,6 +62,7 @@ final class UsageGoldenTest extends CtlFixture {
             "get 'a\\q'",
             "get ''",
             "get /a --raw -o json",
+            "get /a --raw --prefix",
             "keys --rev 0",
             "prefixes --depth 33",
             "snapshot DIR/none/x",

@@ -114,6 +114,7 @@ import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.operation.rollout.UpgradeSteps;
 import io.etcdagent.daemon.operation.state.OperationStore;
+import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.AgentView;
 import java.net.URI;
 import java.time.Duration;
@@ -590,8 +591,14 @@ public final class Agent implements AutoCloseable {
                 coordination.record(),
                 services.lifecycle().starter(),
                 operations);
+        HealthApi health = new HealthApi(reports, registry, services, time);
+        DataReader.LocalDatabase database = new DataReader.LocalDatabase(
+                () -> settings()
+                        .map(member -> MemberFiles.databaseFile(
+                                member.settings().dataDirectory().value())),
+                health);
         return new AgentApi(
-                new HealthApi(reports, registry, services, time),
+                health,
                 new OperationsApi(operations, selfRestart::checkBefore),
                 new RolloutsApi(rollouts, counters::recordRefusals),
                 new LockApi(
@@ -600,7 +607,7 @@ public final class Agent implements AutoCloseable {
                         unlocker,
                         cluster.coordinationClient(),
                         () -> cluster.latestView().members()),
-                new DataApi(new DataReader(cluster.newDataClient(), cluster::connection)),
+                new DataApi(new DataReader(cluster.newDataClient(), cluster::connection, database, time::nanos)),
                 new RollbackAcceptance(
                         services.localEtcd(),
                         services.observer(),

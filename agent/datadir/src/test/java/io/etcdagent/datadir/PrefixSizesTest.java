@@ -1,102 +1,142 @@
 package io.etcdagent.datadir;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.datadir.PrefixSizes.Size;
 import java.nio.charset.StandardCharsets;
 import java.util.List;
+import java.util.OptionalInt;
 import org.junit.jupiter.api.Test;
 
 class PrefixSizesTest {
 
-    private static final long MAX_MEMORY_BYTES = 1 << 20;
+    private static final long SMALL_MEMORY_BYTES = 100_000;
 
     @Test
-    void finish_aggregatesKeysByPrefix() {
+    void split_withoutDepth_descendsToWhereTheBytesAre() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
+        for (int i = 0; i < 3000; i++) {
+            sizes.addKey(bytes("dev/meta/segments/s/" + i % 30 + "/" + i), 1000);
+        }
+        sizes.addKey(bytes("dev/meta/collection/4273"), 400_000);
+        sizes.addOldRevision(bytes("dev/meta/collection/4273"), 50_000_000);
+        sizes.addKey(bytes("/app/a"), 10);
+
         assertEquals(
                 List.of(
-                        "0 '' 5 keys, latest 5",
-                        "1 '/registry/' 3 keys, latest 4",
-                        "2 '/registry/pods/' 2 keys, latest 4",
-                        "2 '/registry/nodes/' 1 keys, latest 2"),
-                sizes("", 2, "/a", "/registry/nodes/x", "/registry/pods/a/1", "/registry/pods/a/2", "settings"));
+                        "'dev/meta/collection/4273' 1 keys, 400000 + 50000000",
+                        "'dev/meta/segments/s/' 3000 keys, 3000000 + 0",
+                        "rest of '' 1 keys, 10 + 0"),
+                describe(sizes));
     }
 
     @Test
-    void finish_sortsLargestFirst() {
-        PrefixSizes sizes = new PrefixSizes(new byte[0], 1, MAX_MEMORY_BYTES);
-        add(sizes, "a/1", 10, 1);
-        add(sizes, "b/1", 30, 2);
-        add(sizes, "c/1", 20, 3);
+    void split_manyLargePrefixes_keepsTheLargestAndTheirRest() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
+        for (int i = 1; i <= 30; i++) {
+            sizes.addKey(bytes("/registry/" + i + "/a"), i * i * 100L);
+            sizes.addKey(bytes("/registry/" + i + "/b"), i * i * 100L);
+        }
+
+        List<String> parts = describe(sizes);
+
+        assertEquals(PrefixSizes.MAX_PARTS, parts.size());
         assertEquals(
-                List.of("", "b/", "c/", "a/"),
-                sizes.finish().stream().map(PrefixSizesTest::prefix).toList());
+                List.of("rest of '/registry/' 42 keys, 662200 + 0", "'/registry/30/' 2 keys, 180000 + 0"),
+                parts.subList(0, 2));
     }
 
     @Test
-    void finish_countsDepthFromRootPrefix() {
+    void split_withDepth_countsEachKeyOnce() {
         assertEquals(
                 List.of(
-                        "0 '/registry/pods/' 3 keys, latest 3",
-                        "1 '/registry/pods/a/' 2 keys, latest 2",
-                        "1 '/registry/pods/b/' 1 keys, latest 3"),
-                sizes("/registry/pods/", 1, "/registry/pods/a/1", "/registry/pods/a/2", "/registry/pods/b/1"));
+                        "rest of '' 2 keys, 20 + 0",
+                        "'/registry/pods/' 2 keys, 20 + 0",
+                        "'/registry/nodes/' 1 keys, 10 + 0"),
+                split("", 2, "/a", "/registry/nodes/x", "/registry/pods/a/1", "/registry/pods/a/2", "settings"));
         assertEquals(
-                List.of("0 '/reg' 1 keys, latest 1", "1 '/registry/' 1 keys, latest 1"),
-                sizes("/reg", 1, "/registry/pods/a/1"));
+                List.of("rest of 'a/' 2 keys, 20 + 0", "rest of '' 1 keys, 10 + 0", "'a/b/' 1 keys, 10 + 0"),
+                split("", 3, "a", "a/", "a/b", "a/b/c"));
     }
 
     @Test
-    void finish_keyWithoutSeparator_isNotInPrefix() {
+    void split_countsDepthFromRootPrefix() {
         assertEquals(
-                List.of("0 '' 4 keys, latest 4", "1 'a/' 3 keys, latest 4", "2 'a/b/' 1 keys, latest 4"),
-                sizes("", 3, "a", "a/", "a/b", "a/b/c"));
+                List.of("'/pods/a/' 2 keys, 20 + 0", "'/pods/b/' 1 keys, 10 + 0"),
+                split("/pods/", 1, "/pods/a/1", "/pods/a/2/x", "/pods/b/1", "/nodes/a/1", "/p"));
+        assertEquals(List.of("'/registry/' 1 keys, 10 + 0"), split("/reg", 1, "/registry/pods/a/1"));
+        assertEquals(List.of("'/reg' 1 keys, 10 + 0"), split("/reg", 0, "/registry/pods/a/1"));
     }
 
     @Test
-    void finish_noKeys_returnsOnlyRoot() {
-        assertEquals(List.of("0 '' 0 keys, latest 0"), sizes("", 2));
+    void split_noKeys_isEmpty() {
+        assertEquals(List.of(), split("", 2));
     }
 
     @Test
-    void finish_overMemoryLimit_foldsSmallestPrefixes() {
-        PrefixSizes sizes = new PrefixSizes(new byte[0], 2, 100_000);
+    void split_sortedKeysOverMemoryLimit_isExactForTheLargest() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.of(2), SMALL_MEMORY_BYTES);
         long bytes = 0;
-        for (int number = 0; number < 1_000_000; number++) {
+        for (int number = 0; number < 100_000; number++) {
             long size = number % 1000 == 7 ? 1_000_000 + number : 1 + number % 50;
-            bytes += size;
-            add(sizes, "all/" + Integer.toString(10_000_000 + number).substring(1) + "/key", size, number);
+            bytes += 2 * size;
+            sizes.addKey(bytes("all/" + (1_000_000 + number) + "/a"), size);
+            sizes.addKey(bytes("all/" + (1_000_000 + number) + "/b"), size);
         }
-        List<Size> result = sizes.finish();
-        Size foldedEntry = result.get(result.size() - 1);
-        List<Size> children = result.subList(2, result.size() - 1);
-        assertEquals("all/0999007/", prefix(children.get(0)));
-        assertTrue(children.size() > 300 && children.size() < 1000, () -> children.size() + " prefixes are listed");
-        assertEquals(1_000_000, result.get(0).keys());
-        assertEquals(1_000_000, children.size() + foldedEntry.foldedCount());
-        assertEquals(1_000_000, children.size() + foldedEntry.keys());
-        assertEquals(bytes, result.get(0).bytes());
-        assertEquals(bytes, children.stream().mapToLong(Size::bytes).sum() + foldedEntry.bytes());
+
+        List<Size> parts = sizes.split();
+
+        assertEquals("'all/1099007/' 2 keys, 2198014 + 0", describe(sizes).get(1));
+        assertTrue(parts.size() > 100 && parts.size() < 400, () -> parts.size() + " parts");
+        assertTrue(parts.stream().allMatch(part -> part.remainder() || part.keys() == 2));
+        assertEquals(200_000, parts.stream().mapToLong(Size::keys).sum());
+        assertEquals(bytes, parts.stream().mapToLong(Size::liveBytes).sum());
     }
 
-    private static List<String> sizes(String prefix, int depth, String... keys) {
-        PrefixSizes sizes = new PrefixSizes(prefix.getBytes(StandardCharsets.UTF_8), depth, MAX_MEMORY_BYTES);
-        int revision = 1;
+    /** The key is dropped while it is rare, and each of its revisions is smaller than any other key. */
+    @Test
+    void restart_largeKeyWasDropped_makesItExact() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty(), SMALL_MEMORY_BYTES);
+        Runnable addAll = () -> {
+            sizes.addKey(bytes("/a/leader"), 100);
+            for (int number = 0; number < 20_000; number++) {
+                sizes.addKey(bytes("/a/" + number), 4000);
+                if (number >= 10_000) {
+                    sizes.addOldRevision(bytes("/a/leader"), 1000);
+                }
+            }
+        };
+        addAll.run();
+        assertFalse(sizes.isExact());
+
+        sizes.restart();
+        addAll.run();
+
+        assertTrue(sizes.isExact());
+        assertEquals(
+                List.of("rest of '/a/' 20000 keys, 80000000 + 0", "'/a/leader' 1 keys, 100 + 10000000"),
+                describe(sizes));
+    }
+
+    private static List<String> split(String prefix, int depth, String... keys) {
+        PrefixSizes sizes = new PrefixSizes(bytes(prefix), OptionalInt.of(depth));
         for (String key : keys) {
-            add(sizes, key, 10, revision++);
+            sizes.addKey(bytes(key), 10);
         }
-        return sizes.finish().stream()
-                .map(size -> size.depth() + " '" + prefix(size) + "' " + size.keys() + " keys, latest "
-                        + size.latestRevision())
+        return describe(sizes);
+    }
+
+    private static List<String> describe(PrefixSizes sizes) {
+        return sizes.split().stream()
+                .map(size ->
+                        (size.remainder() ? "rest of '" : "'") + size.prefix().toStringUtf8() + "' " + size.keys()
+                                + " keys, " + size.liveBytes() + " + " + size.oldRevisionBytes())
                 .toList();
     }
 
-    private static void add(PrefixSizes sizes, String key, long bytes, long revision) {
-        sizes.add(key.getBytes(StandardCharsets.UTF_8), bytes, revision);
-    }
-
-    private static String prefix(Size size) {
-        return new String(size.prefix(), StandardCharsets.UTF_8);
+    private static byte[] bytes(String text) {
+        return text.getBytes(StandardCharsets.UTF_8);
     }
 }

@@ -40,7 +40,7 @@ public final class DataQuery {
         return with("valueBytes=" + bytes);
     }
 
-    /** Sets the number of prefix levels to report. */
+    /** Splits prefixes at this level, instead of descending to where the bytes are. */
     public DataQuery depth(int levels) {
         return with("depth=" + levels);
     }

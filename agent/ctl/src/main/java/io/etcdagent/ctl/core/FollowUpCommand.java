@@ -29,6 +29,10 @@ public final class FollowUpCommand {
     }
 
     private final String command;
+
+    /** The positional parameters, each with a leading space. */
+    private String parameters = "";
+
     private final List<Argument> arguments = new ArrayList<>();
 
     /** The arguments after {@code --}, which must stay last. */
@@ -44,10 +48,10 @@ public final class FollowUpCommand {
                 .flatMap(parameter -> parameter.originalStringValues().stream())
                 .toList();
         List<String> trailing = trailingArguments(parseResult);
-        String parameters = values.subList(0, Math.max(0, values.size() - trailing.size())).stream()
+        FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName());
+        result.parameters = values.subList(0, Math.max(0, values.size() - trailing.size())).stream()
                 .map(value -> " " + ShellWords.quote(value))
                 .collect(Collectors.joining());
-        FollowUpCommand result = new FollowUpCommand(leafCommand(parseResult).qualifiedName() + parameters);
         result.trailing = trailing;
         for (ParseResult level = parseResult; level != null; level = level.subcommand()) {
             for (OptionSpec option : level.matchedOptionsSet()) {
@@ -125,6 +129,15 @@ public final class FollowUpCommand {
         return removeOption(option).addOption(option, value);
     }
 
+    /** Replaces the positional parameters. */
+    public FollowUpCommand setParameter(String value) {
+        // picocli would parse a value that starts with - as an option.
+        boolean isTrailing = value.startsWith("-");
+        parameters = isTrailing ? "" : " " + ShellWords.quote(value);
+        trailing = isTrailing ? List.of(value) : List.of();
+        return this;
+    }
+
     private static CommandSpec leafCommand(ParseResult parseResult) {
         return parseResult.hasSubcommand() ? leafCommand(parseResult.subcommand()) : parseResult.commandSpec();
     }
@@ -142,7 +155,7 @@ public final class FollowUpCommand {
         return this;
     }
 
-    private FollowUpCommand removeOption(String option) {
+    public FollowUpCommand removeOption(String option) {
         arguments.removeIf(argument -> argument.option().equals(option));
         return this;
     }
@@ -154,6 +167,7 @@ public final class FollowUpCommand {
     @Override
     public String toString() {
         return command
+                + parameters
                 + arguments.stream().map(argument -> " " + argument).collect(Collectors.joining())
                 + (trailing.isEmpty()
                         ? ""

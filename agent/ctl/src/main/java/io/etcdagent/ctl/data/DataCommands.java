@@ -7,12 +7,20 @@ import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.data.KeyPrinter.Column;
+import io.etcdagent.ctl.data.ValuePrinter.Absence;
 import io.etcdagent.ctl.terminal.KeyFormat;
+import io.etcdagent.datadir.PrefixSizes;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataQuery;
+import io.etcdagent.protocol.client.DataStream;
+import java.util.List;
 import java.util.Locale;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -27,7 +35,7 @@ public final class DataCommands {
     @Command(
             name = "keys",
             description = {
-                "List keys with their revisions, leases and sizes",
+                "List keys with the sizes of their values",
                 "Unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in PREFIX."
             },
             footer = {"  etcd-agentctl keys /registry/pods/", "  etcd-agentctl keys --consistency=s --keys-only"})
@@ -35,6 +43,9 @@ public final class DataCommands {
 
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
+
+        @Mixin
+        private final DetailOption detail = new DetailOption();
 
         @Option(names = "--keys-only", description = "Do not read values. Sizes (and leases on etcd 3.7) are omitted")
         private boolean keysOnly;
@@ -52,19 +63,26 @@ public final class DataCommands {
                     consistency.applyTo(revision.applyTo(DataQuery.all().prefix(prefixBytes)));
             DataQuery query = keysOnly ? baseQuery.keysOnly() : baseQuery;
             return new KeyPrinter(ctl)
-                    .printKeys(KeySource.fromAgent(ctl.agent().keys(query, IDLE_TIMEOUT)), prefixBytes);
+                    .printKeys(
+                            KeySource.fromAgent(ctl.agent().keys(query, IDLE_TIMEOUT)),
+                            prefixBytes,
+                            detail.columns(!keysOnly));
         }
     }
 
     @Command(
             name = "get",
             description = {
-                "Show a key and its value",
-                "Also shows the kind and name of a Kubernetes object. The exit status is 1 if the key does not"
-                        + " exist.",
-                "Unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in KEY."
+                "Show the value of a key, or of all keys with a prefix",
+                "Text is printed unchanged. Of a Kubernetes object, the kind and name are shown. The exit status is 1"
+                        + " if there is no such key.",
+                "In keys and other values, unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in KEY."
             },
-            footer = {"  etcd-agentctl get /registry/namespaces/default", "  etcd-agentctl get /blob --raw > blob"})
+            footer = {
+                "  etcd-agentctl get /registry/namespaces/default",
+                "  etcd-agentctl get /service/ --prefix",
+                "  etcd-agentctl get /blob --raw > blob"
+            })
     public static final class GetCommand implements ClusterCommand {
 
         @Mixin
@@ -82,22 +100,39 @@ public final class DataCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             value.validate(ctl);
-            byte[] name = key.bytes();
+            byte[] name = key.bytes(value.prefix);
             DataQuery query = consistency.applyTo(revision.applyTo(DataQuery.all()));
-            KeySource source = KeySource.fromAgent(ctl.agent().key(name, query));
-            return new KeyPrinter(ctl).printKey(source, name, OptionalLong.empty(), value);
+            ValuePrinter printer = new ValuePrinter(ctl, value);
+            if (value.prefix) {
+                DataStream keys = ctl.agent().keys(query.prefix(name).valueBytes(Integer.MAX_VALUE), IDLE_TIMEOUT);
+                return printer.print(KeySource.fromAgent(keys), name, Absence.UNKNOWN);
+            }
+            KeyResponse response = ctl.agent().key(name, query);
+            boolean isPrefix = response.key() == null && hasKeys(ctl, query.prefix(name));
+            return printer.print(KeySource.fromAgent(response), name, new Absence(0, isPrefix));
+        }
+
+        private static boolean hasKeys(EtcdAgentCtl ctl, DataQuery query) throws CommandException {
+            try (DataStream keys = ctl.agent().keys(query.keysOnly(), IDLE_TIMEOUT)) {
+                return keys.next().key() != null;
+            } catch (AgentException e) {
+                // It only decides on a hint. etcd may allow the key and deny the prefix.
+                return false;
+            }
         }
     }
 
     @Command(
             name = "prefixes",
             description = {
-                "Show the space used by each key prefix, largest first",
-                "Keys are grouped by their slash-separated prefixes.",
-                "Old revisions are not counted. The IN USE column of 'etcd-agentctl members' includes them, and DB SIZE also"
-                        + " includes free pages. To reclaim the space, run 'etcdctl compact', then 'etcd-agentctl defragment'."
+                "Show what takes the space of the database, by key prefix",
+                "Divides one member's database into live data, old revisions and the rest. Then lists the largest keys"
+                        + " and slash-separated prefixes, each key in one row, and the steps that free space if that is"
+                        + " needed.",
+                "The agent reads its member's file, which costs etcd little. If the member has no leader, its data is"
+                        + " shown with a warning."
             },
-            footer = {"  etcd-agentctl prefixes", "  etcd-agentctl prefixes --depth 3 /registry/"})
+            footer = {"  etcd-agentctl prefixes", "  etcd-agentctl prefixes --depth 1 /registry/"})
     public static final class PrefixesCommand implements ClusterCommand {
 
         @Mixin
@@ -115,12 +150,10 @@ public final class DataCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             byte[] prefixBytes = prefix.bytes();
-            DataQuery query = DataQuery.all().prefix(prefixBytes).depth(depth.levels());
-            return new KeyPrinter(ctl)
-                    .printPrefixes(
-                            KeySource.fromAgent(
-                                    ctl.agent().prefixes(consistency.applyTo(revision.applyTo(query)), IDLE_TIMEOUT)),
-                            prefixBytes);
+            DataQuery query = consistency.applyTo(
+                    revision.applyTo(depth.applyTo(DataQuery.all().prefix(prefixBytes))));
+            return new PrefixPrinter(ctl, revision.requested().isPresent())
+                    .print(KeySource.fromAgent(ctl.agent().prefixes(query, IDLE_TIMEOUT)), prefixBytes);
         }
     }
 
@@ -160,8 +193,8 @@ public final class DataCommands {
         @Parameters(paramLabel = "KEY", description = "The key to show")
         private String key = "";
 
-        byte[] bytes() throws CommandException {
-            if (key.isEmpty()) {
+        byte[] bytes(boolean isPrefix) throws CommandException {
+            if (key.isEmpty() && !isPrefix) {
                 throw usage("KEY must not be empty.");
             }
             return parseKey(key);
@@ -181,22 +214,36 @@ public final class DataCommands {
         }
     }
 
-    static final class DepthOption {
+    static final class DetailOption {
 
-        private static final int MAX_DEPTH = 32;
+        @Option(names = "--detail", description = "Also show the revisions, the version and the lease")
+        private boolean detail;
+
+        List<Column> columns(boolean hasSizes) {
+            return Stream.of(Column.values())
+                    .filter(column -> column == Column.SIZE ? hasSizes : detail)
+                    .toList();
+        }
+    }
+
+    static final class DepthOption {
 
         @Option(
                 names = "--depth",
                 paramLabel = "N",
-                defaultValue = "2",
-                description = "Number of prefix levels to show (default: 2)")
-        private int depth = 2;
+                description = "List all prefixes N levels down (default: the largest, at any level)")
+        private @Nullable Integer depth;
 
-        int levels() throws CommandException {
-            if (depth < 0 || depth > MAX_DEPTH) {
-                throw usage("--depth must be between 0 and " + MAX_DEPTH + ".");
+        OptionalInt levels() throws CommandException {
+            if (depth != null && (depth < 0 || depth > PrefixSizes.MAX_DEPTH)) {
+                throw usage("--depth must be between 0 and " + PrefixSizes.MAX_DEPTH + ".");
             }
-            return depth;
+            return depth == null ? OptionalInt.empty() : OptionalInt.of(depth);
+        }
+
+        private DataQuery applyTo(DataQuery query) throws CommandException {
+            OptionalInt levels = levels();
+            return levels.isPresent() ? query.depth(levels.getAsInt()) : query;
         }
     }
 
@@ -250,21 +297,24 @@ public final class DataCommands {
         }
     }
 
-    /** The options that control how a value is printed. */
+    /** The options that select the values of {@code get}, and control how they are printed. */
     static final class ValueOptions {
 
-        @Option(names = "--full", description = "Show the entire value, not just the first 512 bytes")
+        @Option(names = "--prefix", description = "Show all keys that begin with KEY")
+        boolean prefix;
+
+        @Option(names = "--full", description = "Show all of a binary value, not just 512 bytes")
         boolean full;
 
-        @Option(names = "--raw", description = "Print only the raw value (not allowed on a terminal)")
+        @Option(names = "--raw", description = "Print only the value (on a terminal, only text)")
         boolean raw;
 
         void validate(EtcdAgentCtl ctl) throws CommandException {
             if (raw && ctl.isJson()) {
                 throw usage("--raw cannot be used with -o json, which prints base64.");
             }
-            if (raw && ctl.terminal().tty()) {
-                throw usage("--raw cannot write to a terminal. Redirect the output to a file or a pipe.");
+            if (raw && prefix) {
+                throw usage("--raw prints one value, so it cannot be used with --prefix.");
             }
         }
     }

@@ -7,8 +7,9 @@ import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.data.ValuePrinter.Absence;
 import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.KeyFormat;
+import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionCollector;
@@ -22,9 +23,10 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.ReadDatabase;
-import io.etcdagent.protocol.Action.StartRollout;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
@@ -36,7 +38,6 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -45,12 +46,11 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Base64;
-import java.util.Comparator;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
@@ -75,11 +75,6 @@ import picocli.CommandLine.ScopeType;
             "  etcd-agentctl db keys /registry/pods/ --file etcd.db"
         })
 public final class DbCommand {
-
-    /** The memory limit above which the smallest prefixes are merged. Sufficient for tens of thousands of prefixes. */
-    private static final long MAX_PREFIX_MEMORY_BYTES = 4 << 20;
-
-    private static final int MAX_KEYS_SHOWN = 3;
 
     private static final String NOT_RECORDED = "not recorded";
 
@@ -106,8 +101,8 @@ public final class DbCommand {
 
     @Command(
             name = "prefixes",
-            description = "Show the space used by each key prefix, largest first",
-            footer = "  etcd-agentctl db prefixes --depth 3 --file /var/lib/etcd/member/snap/db")
+            description = "Show what takes the space of the database, by key prefix",
+            footer = "  etcd-agentctl db prefixes --file etcd.db")
     final class DbPrefixesCommand implements Subcommand {
 
         @Mixin
@@ -123,61 +118,45 @@ public final class DbCommand {
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             byte[] prefixBytes = prefix.bytes();
             OptionalLong requestedRevision = revision.requested();
-            PrefixSizes sizes = new PrefixSizes(prefixBytes, depth.levels(), MAX_PREFIX_MEMORY_BYTES);
-            return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (result, corruptions) -> {
-                for (MvccStore.Key key : result.keys()) {
-                    if (!key.deleted()) {
-                        sizes.add(key.name(), (long) key.name().length + key.valueSize(), key.modRevision());
-                    }
+            OptionalInt levels = depth.levels();
+            MvccStore.Query<MvccStore.Usage> query = store -> {
+                try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
+                    return store.usage(
+                            requestedRevision,
+                            prefixBytes,
+                            levels,
+                            bytes -> progress.update(() -> PrefixPrinter.formatProgress(bytes)));
                 }
-                List<PrefixSizes.Size> prefixes = sizes.finish();
-                ExitCode code = new KeyPrinter(ctl)
-                        .printPrefixes(
-                                toKeySource(
-                                        result.revision(), prefixes.stream().map(DbCommand::toPrefixLine), corruptions),
-                                prefixBytes);
-                if (!ctl.isJson()) {
-                    describeOldRevisions(result, prefixes.get(0).bytes()).forEach(ctl.terminal()::printError);
-                }
-                return code;
+            };
+            return read(ctl, query, NextStep.here("To have the agent read it", Show.PREFIXES), (usage, corruptions) -> {
+                Stream<InspectLine> lines = Stream.concat(
+                        Stream.of(toUsageLine(usage)), usage.prefixes().stream().map(DbCommand::toPrefixLine));
+                return new PrefixPrinter(ctl, requestedRevision.isPresent())
+                        .print(toKeySource(usage.revision(), lines, corruptions), prefixBytes);
             });
         }
 
-        /**
-         * Returns a hint listing the keys with the largest history if old revisions use more space than current values.
-         */
-        private static List<String> describeOldRevisions(MvccStore.Keys result, long currentBytes) {
-            long bytes =
-                    result.keys().stream().mapToLong(MvccStore.Key::olderBytes).sum();
-            if (bytes <= currentBytes) {
-                return List.of();
-            }
-            String largestKeys = result.keys().stream()
-                    .sorted(Comparator.comparingLong(MvccStore.Key::olderBytes).reversed())
-                    .limit(MAX_KEYS_SHOWN)
-                    .filter(key -> key.olderBytes() > 0)
-                    .map(key -> KeyFormat.format(key.name()) + " (" + FileSize.format(key.olderBytes()) + ")")
-                    .collect(Collectors.joining(", "));
-            return NoticeLayout.format(
-                    Notice.of("Old revisions take an additional " + FileSize.format(bytes) + ". Largest: "
-                                    + largestKeys)
-                            .withNext(NextStep.forCaller(
-                                    "To discard them (use a lower revision if clients still need them), with etcd's endpoint and certificates in the ETCDCTL_ variables",
-                                    "etcdctl compact " + result.revision()))
-                            .withNext(NextStep.forUnit(
-                                    Place.HERE, "To then reclaim the space", StartRollout.of(RolloutKind.DEFRAGMENT))),
-                    Color.PLAIN);
+        /** A file has neither the quota nor the state of the cluster, which the steps depend on. */
+        private InspectLine toUsageLine(MvccStore.Usage usage) {
+            List<NextStep> steps = isInUse()
+                    ? List.of(NextStep.here("To see the quota, and how to free space", Show.PREFIXES))
+                    : List.of();
+            return InspectLine.of(new DatabaseUsage(
+                    usage.databaseBytes(), null, usage.liveBytes(), usage.oldRevisionBytes(), null, steps));
         }
     }
 
     @Command(
             name = "keys",
-            description = "List keys with their revisions, leases and sizes",
+            description = "List keys with the sizes of their values",
             footer = "  etcd-agentctl db keys /registry/pods/ --file /var/lib/etcd/member/snap/db")
     final class DbKeysCommand implements Subcommand {
 
         @Mixin
         private final DataCommands.PrefixParameter prefix = new DataCommands.PrefixParameter();
+
+        @Mixin
+        private final DataCommands.DetailOption detail = new DataCommands.DetailOption();
 
         @Mixin
         private final DataCommands.RevisionOption revision = new DataCommands.RevisionOption();
@@ -189,14 +168,16 @@ public final class DbCommand {
             return read(ctl, store -> store.keys(requestedRevision, prefixBytes), (result, corruptions) -> {
                 Stream<InspectLine> keys =
                         result.keys().stream().filter(key -> !key.deleted()).map(DbCommand::toKeyLine);
-                return new KeyPrinter(ctl).printKeys(toKeySource(result.revision(), keys, corruptions), prefixBytes);
+                return new KeyPrinter(ctl)
+                        .printKeys(
+                                toKeySource(result.revision(), keys, corruptions), prefixBytes, detail.columns(true));
             });
         }
     }
 
     @Command(
             name = "get",
-            description = "Show a key and its value, or its history",
+            description = "Show the value or history of a key, or the values under a prefix",
             footer = "  etcd-agentctl db get /registry/namespaces/default --history --file etcd.db")
     final class DbGetCommand implements Subcommand {
 
@@ -215,22 +196,36 @@ public final class DbCommand {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             value.validate(ctl);
-            byte[] name = key.bytes();
+            if (history && value.prefix) {
+                throw usage("--history shows one key, so it cannot be used with --prefix.");
+            }
+            byte[] name = key.bytes(value.prefix);
             OptionalLong requestedRevision = revision.requested();
-            return read(ctl, store -> store.history(requestedRevision, name, history), (result, corruptions) -> {
-                List<Change> changes = result.changes();
-                Stream<InspectLine> lines = history
-                        ? changes.stream().map(change -> InspectLine.of(toEventView(change)))
-                        : changes.stream()
-                                .filter(change -> !change.deleted())
-                                .map(change -> InspectLine.of(toKeyView(change)));
-                // If the key has changes but no value, its last change was a deletion.
-                OptionalLong deletedAt = changes.isEmpty()
-                        ? OptionalLong.empty()
-                        : OptionalLong.of(changes.get(0).revision());
-                return new KeyPrinter(ctl)
-                        .printKey(toKeySource(result.revision(), lines, corruptions), name, deletedAt, value);
+            return read(ctl, store -> find(store, requestedRevision, name), (result, corruptions) -> {
+                Stream<InspectLine> lines = result.changes().stream()
+                        .map(change ->
+                                history ? InspectLine.of(toEventView(change)) : InspectLine.of(toKeyView(change)));
+                return new ValuePrinter(ctl, value)
+                        .print(toKeySource(result.revision(), lines, corruptions), name, result.absence());
             });
+        }
+
+        private record Found(long revision, List<Change> changes, Absence absence) {}
+
+        private Found find(MvccStore store, OptionalLong requestedRevision, byte[] name)
+                throws IOException, CorruptionException {
+            MvccStore.Changes result = value.prefix
+                    ? store.values(requestedRevision, name)
+                    : store.history(requestedRevision, name, history);
+            List<Change> changes = result.changes();
+            if (value.prefix
+                    || (!changes.isEmpty() && (history || !changes.get(0).deleted()))) {
+                return new Found(result.revision(), changes, Absence.UNKNOWN);
+            }
+            long deletedAt = changes.isEmpty() ? 0 : changes.get(0).revision();
+            boolean isPrefix =
+                    store.keys(requestedRevision, name).keys().stream().anyMatch(other -> !other.deleted());
+            return new Found(result.revision(), List.of(), new Absence(deletedAt, isPrefix));
         }
     }
 
@@ -387,6 +382,16 @@ public final class DbCommand {
 
     private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> query, ResultPrinter<T> printer)
             throws AgentException, CommandException {
+        return read(ctl, query, NextStep.here("To save a copy to read", Call.of(Call.Kind.SNAPSHOT, "FILE")), printer);
+    }
+
+    /**
+     * Runs a query, and prints its result.
+     *
+     * @param ifChanging what to do instead if etcd keeps changing the file
+     */
+    private <T> ExitCode read(EtcdAgentCtl ctl, MvccStore.Query<T> query, NextStep ifChanging, ResultPrinter<T> printer)
+            throws AgentException, CommandException {
         ctl.agentOptions.requireLocalHost();
         if (!Files.isRegularFile(file) && Files.exists(file)) {
             throw usage(file + " is not a regular file. The database file is member/snap/db in etcd's data directory.");
@@ -398,6 +403,9 @@ public final class DbCommand {
             throw new CommandException(ExitCode.USAGE, Notice.of(e.getFile() + " does not exist."), e);
         } catch (AccessDeniedException e) {
             throw CommandException.accessDenied(e);
+        } catch (MvccStore.FileChangedException e) {
+            throw new CommandException(
+                    ExitCode.FAILED, Notice.of(String.valueOf(e.getMessage())).withNext(ifChanging), e);
         } catch (IOException | CorruptionException e) {
             throw new CommandException(ExitCode.FAILED, Notice.of(String.valueOf(e.getMessage())), e);
         }
@@ -441,12 +449,11 @@ public final class DbCommand {
 
     private static InspectLine toPrefixLine(PrefixSizes.Size size) {
         return InspectLine.of(new PrefixSizeView(
-                encodeBase64(size.prefix()),
-                size.depth(),
+                encodeBase64(size.prefix().toByteArray()),
+                size.remainder(),
                 size.keys(),
-                size.bytes(),
-                size.latestRevision(),
-                size.foldedCount() == 0 ? null : size.foldedCount()));
+                size.liveBytes(),
+                size.oldRevisionBytes()));
     }
 
     private static InspectLine toKeyLine(MvccStore.Key key) {

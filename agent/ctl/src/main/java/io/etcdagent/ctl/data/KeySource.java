@@ -1,5 +1,8 @@
 package io.etcdagent.ctl.data;
 
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
@@ -9,6 +12,7 @@ import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataStream;
 import java.util.Iterator;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /**
@@ -17,8 +21,7 @@ import java.util.stream.Stream;
  *
  * @param warning a warning to print to standard error, so that it is visible even if the output is redirected
  */
-record KeySource(InspectHeader header, Optional<String> warning, LineReader lines, Runnable onClose)
-        implements AutoCloseable {
+record KeySource(InspectHeader header, Optional<String> warning, LineReader lines, Runnable onClose) {
 
     @FunctionalInterface
     interface LineReader {
@@ -74,8 +77,48 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
         };
     }
 
-    @Override
-    public void close() {
-        onClose.run();
+    boolean isFile() {
+        return header.memberId().isEmpty();
+    }
+
+    /**
+     * Prints all lines, and closes the source.
+     *
+     * @param textPrinter prints one line; not used for JSON output
+     * @return whether there was at least one line between the header and the end
+     */
+    boolean print(EtcdAgentCtl ctl, Consumer<InspectLine> textPrinter) throws AgentException, CommandException {
+        try {
+            warning.ifPresent(ctl.terminal()::printError);
+            Consumer<InspectLine> printer = textPrinter;
+            if (ctl.isJson()) {
+                printer = line -> ctl.terminal().printBuffered(ctl.toJsonLine(line));
+                printer.accept(InspectLine.of(header));
+            }
+            boolean hasRows = false;
+            InspectLine line = lines.next();
+            while (line.trailer() == null && line.problem() == null) {
+                hasRows = true;
+                printer.accept(line);
+                ctl.flushIfDue();
+                line = lines.next();
+            }
+            if (ctl.isJson()) {
+                printer.accept(line);
+            }
+            return hasRows;
+        } finally {
+            onClose.run();
+        }
+    }
+
+    /** Reports an empty result explicitly, because a header without rows could be mistaken for truncated output. */
+    void reportNoKeys(EtcdAgentCtl ctl, byte[] prefix) {
+        if (!ctl.isJson()) {
+            ctl.terminal()
+                    .printError(
+                            "No keys" + (prefix.length == 0 ? "" : " with prefix '" + KeyFormat.format(prefix) + "'")
+                                    + " at revision " + header.revision() + ".");
+        }
     }
 }

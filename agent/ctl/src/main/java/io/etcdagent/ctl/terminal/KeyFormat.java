@@ -43,6 +43,13 @@ public final class KeyFormat {
         return text.toString();
     }
 
+    /** Returns whether the bytes are UTF-8 with only printable characters, line feeds and tabs. */
+    public static boolean isText(byte[] bytes) {
+        String text = new String(bytes, StandardCharsets.UTF_8);
+        return text.codePoints().allMatch(codePoint -> codePoint == '\n' || codePoint == '\t' || isPrintable(codePoint))
+                && Arrays.equals(text.getBytes(StandardCharsets.UTF_8), bytes);
+    }
+
     /** Returns the length of the UTF-8 sequence at the index, or 1 if the sequence is invalid. */
     private static int characterLength(byte[] bytes, int index) {
         int first = bytes[index] & 0xff;

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.SnapshotQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
+import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
@@ -40,6 +41,7 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -58,8 +60,6 @@ public final class AgentRoutes {
     private static final String OPERATION = Routes.OPERATIONS + "/{id}";
 
     private static final String ROLLOUT_BY_ID = Routes.ROLLOUTS + "/{id}";
-    private static final int DEFAULT_DEPTH = 2;
-    private static final int MAX_DEPTH = 32;
 
     private final AgentApi agent;
 
@@ -309,11 +309,11 @@ public final class AgentRoutes {
     }
 
     private Response prefixes(Request request) throws ApiException {
-        return jsonLines(new PrefixesQuery(
-                request.bytesParameter("prefix"),
-                (int) request.longParameter("depth", DEFAULT_DEPTH, MAX_DEPTH),
-                revision(request),
-                isSerializable(request)));
+        OptionalInt depth = request.stringParameter("depth").isEmpty()
+                ? OptionalInt.empty()
+                : OptionalInt.of((int) request.longParameter("depth", 0, PrefixSizes.MAX_DEPTH));
+        return jsonLines(
+                new PrefixesQuery(request.bytesParameter("prefix"), depth, revision(request), isSerializable(request)));
     }
 
     private Response leases(Request request) throws ApiException {

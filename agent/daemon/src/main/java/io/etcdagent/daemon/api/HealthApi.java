@@ -3,7 +3,6 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.decision.advice.SpacePlanner;
-import io.etcdagent.daemon.decision.advice.SpaceUsage;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.Recommendation;
@@ -11,6 +10,8 @@ import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
 import io.etcdagent.daemon.decision.report.Concern;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.keyspace.DataReader;
+import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.health.HealthReports;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
@@ -47,7 +48,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Serves the health endpoints. A response reads the result of one health check, once. */
-public final class HealthApi implements AgentApi.Health {
+public final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
 
     private static final Logger log = LoggerFactory.getLogger(HealthApi.class);
     static final NextStep CHECK_HEALTH = NextStep.here("To check the cluster", Show.CAUSE);
@@ -200,12 +201,12 @@ public final class HealthApi implements AgentApi.Health {
         }
     }
 
-    /** Returns the local member's quota in bytes, or empty if it has none or it is unknown. Does not block. */
+    @Override
     public OptionalLong quotaBytes() {
         return reports.localChecks().node().quotaBytes();
     }
 
-    /** Returns the steps that the local member's database needs, in order. Waits for a new health check. */
+    @Override
     public List<NextStep> spaceSteps(SpaceUsage usage) {
         // The alarm may have been raised or cleared a moment ago.
         refresh();

@@ -78,7 +78,7 @@ public final class BoltCheck {
         this.file = file;
         this.meta = file.meta();
         this.entryCheck = entryCheck;
-        this.walker = file.new TreeWalker(collector);
+        this.walker = file.new TreeWalker(BoltFile.Order.ASCENDING, collector);
     }
 
     static CheckResult of(BoltFile file, EntryCheck entryCheck, boolean withChecksum) throws IOException {

@@ -28,7 +28,8 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>bbolt is copy-on-write: a commit writes new pages and then overwrites the older meta page, and freed pages are
  * reused only by a later transaction. If both meta pages are unchanged after reading, everything read therefore belongs
- * to one commit, and any corruption found is real. See {@link #isUnchanged}.
+ * to one commit, and any corruption found is real. See {@link #isUnchanged}. The pages of a commit are not
+ * reused either while etcd has a read transaction on it. See {@link #openAt}.
  */
 public final class BoltFile implements Closeable {
 
@@ -49,6 +50,9 @@ public final class BoltFile implements Closeable {
 
     /** The largest plausible page. It fits four maximum-size values (1.5 MiB each by default, up to 10 MB). */
     private static final int MAX_PAGE_BYTES = 1 << 28;
+
+    /** How much of a page is read at once, besides its elements' headers. It also bounds the JDK's native buffer. */
+    private static final int CHUNK_BYTES = 64 << 10;
 
     /** Maps the hexadecimal magic number of a compression format to its decompression command. */
     private static final Map<String, String> DECOMPRESSORS = Map.of(
@@ -83,15 +87,70 @@ public final class BoltFile implements Closeable {
     private static final String SQLITE_HEADER =
             HexFormat.of().formatHex("SQLite format 3\0".getBytes(StandardCharsets.US_ASCII));
 
+    /** The bytes of a database, on a disk or in memory. */
+    private interface Content extends Closeable {
+
+        /** Reads like {@link FileChannel#read(ByteBuffer, long)}. */
+        int read(ByteBuffer target, long position) throws IOException;
+
+        long size() throws IOException;
+    }
+
+    private record FileContent(FileChannel channel) implements Content {
+
+        @Override
+        public int read(ByteBuffer target, long position) throws IOException {
+            return channel.read(target, position);
+        }
+
+        @Override
+        public long size() throws IOException {
+            return channel.size();
+        }
+
+        @Override
+        public void close() throws IOException {
+            channel.close();
+        }
+    }
+
+    private record MemoryContent(ByteString bytes) implements Content {
+
+        @Override
+        public int read(ByteBuffer target, long position) {
+            if (position >= bytes.size()) {
+                return -1;
+            }
+            int count = (int) Math.min(target.remaining(), bytes.size() - position);
+            bytes.substring((int) position, (int) position + count).copyTo(target);
+            return count;
+        }
+
+        @Override
+        public long size() {
+            return bytes.size();
+        }
+
+        @Override
+        public void close() {}
+    }
+
     private final Path path;
-    private final FileChannel channel;
+    private final Content content;
     private final int pageSize;
     private final ByteString metaPages;
-    private final Meta meta;
 
-    private BoltFile(Path path, FileChannel channel) throws IOException, CorruptionException {
+    /** The IDs of the pages that have been read, including overflow pages. */
+    private final BitSet readPages = new BitSet();
+
+    /** The largest entry that fits in the heap. A larger one may still be valid. */
+    private final long maxReadBytes = Runtime.getRuntime().maxMemory() / 4;
+
+    private Meta meta;
+
+    private BoltFile(Path path, Content content) throws IOException, CorruptionException {
         this.path = path;
-        this.channel = channel;
+        this.content = content;
         rejectOtherFormats();
         this.pageSize = findPageSize();
         this.metaPages = readMetaPages();
@@ -108,18 +167,80 @@ public final class BoltFile implements Closeable {
      * @throws CorruptionException if neither meta page is valid, in which case bbolt cannot open it either
      */
     public static BoltFile open(Path path) throws IOException, CorruptionException {
+        return open(path, Optional.empty());
+    }
+
+    /**
+     * Opens a file at the commit that a snapshot of it shows. What is read is valid only if etcd has kept the snapshot's
+     * transaction open until afterward, and if this is the file that etcd uses. The caller has to verify both.
+     *
+     * @param snapshotStart the first bytes of the snapshot, which begins with the meta page of its transaction
+     * @throws IOException if the file is missing or unreadable, or is too old to have that commit
+     * @throws CorruptionException if the file or the snapshot has no valid meta page
+     */
+    public static BoltFile openAt(Path path, ByteString snapshotStart) throws IOException, CorruptionException {
+        return open(path, Optional.of(snapshotStart));
+    }
+
+    private static BoltFile open(Path path, Optional<ByteString> snapshotStart)
+            throws IOException, CorruptionException {
         FileChannel channel = MemberFiles.open(path);
         try {
-            return new BoltFile(path, channel);
+            BoltFile file = new BoltFile(path, new FileContent(channel));
+            if (snapshotStart.isPresent()) {
+                file.selectCommit(snapshotStart.get());
+            }
+            return file;
         } catch (IOException | RuntimeException | CorruptionException e) {
             channel.close();
             throw e;
         }
     }
 
+    /**
+     * Opens a database that is in memory.
+     *
+     * @param name what messages call it
+     */
+    public static BoltFile of(String name, ByteString bytes) throws IOException, CorruptionException {
+        return new BoltFile(Path.of(name), new MemoryContent(bytes));
+    }
+
+    private void selectCommit(ByteString snapshotStart) throws IOException, CorruptionException {
+        if (snapshotStart.size() < Page.HEADER_BYTES + META_BYTES) {
+            throw new IOException("the snapshot does not begin with a meta page");
+        }
+        Meta held = parseMeta(
+                0, Page.HEADER_BYTES, snapshotStart.substring(Page.HEADER_BYTES, Page.HEADER_BYTES + META_BYTES));
+        if (held.pageSize() != pageSize || Long.compareUnsigned(held.transactionId(), meta.transactionId()) > 0) {
+            throw new IOException(path + " lacks etcd's latest commit");
+        }
+        meta = held;
+    }
+
+    /**
+     * Returns whether a part of a snapshot equals this file in all pages that have been read. Other pages can differ,
+     * because etcd goes on writing to those that the snapshot does not use.
+     *
+     * @param offset the position of the part in the snapshot
+     */
+    public boolean matchesReadPages(long offset, ByteString part) throws IOException, CorruptionException {
+        int start = 0;
+        while (start < part.size()) {
+            long position = offset + start;
+            int size = (int) Math.min(part.size() - start, pageSize - position % pageSize);
+            if (readPages.get(Math.toIntExact(position / pageSize))
+                    && !read(position, size).equals(part.substring(start, start + size))) {
+                return false;
+            }
+            start += size;
+        }
+        return true;
+    }
+
     @Override
     public void close() throws IOException {
-        channel.close();
+        content.close();
     }
 
     public Path path() {
@@ -127,10 +248,10 @@ public final class BoltFile implements Closeable {
     }
 
     public long length() throws IOException {
-        return channel.size();
+        return content.size();
     }
 
-    /** Returns the meta page of the latest commit at the time the file was opened. */
+    /** Returns the meta page of the commit that is read: by default, the latest when the file was opened. */
     public Meta meta() {
         return meta;
     }
@@ -173,12 +294,18 @@ public final class BoltFile implements Closeable {
      */
     public long walk(String bucket, EntryVisitor visitor, Consumer<Corruption> corruptions)
             throws IOException, CorruptionException {
+        return walk(bucket, Order.ASCENDING, (page, index) -> page.visit(index, visitor), corruptions);
+    }
+
+    /** Like {@link #walk(String, EntryVisitor, Consumer)}, but leaves it to the visitor what is read of an entry. */
+    long walk(String bucket, Order order, ElementVisitor visitor, Consumer<Corruption> corruptions)
+            throws IOException, CorruptionException {
         Optional<Page> root = findBucketRoot(bucket, corruptions);
-        TreeWalker walker = new TreeWalker(corruptions);
+        TreeWalker walker = new TreeWalker(order, corruptions);
         if (root.isPresent()) {
             walker.visitSubtree(root.get(), "bucket " + bucket, 0, null, null, (page, index) -> {
                 if (!page.isBucket(index)) {
-                    page.visit(index, visitor);
+                    visitor.visit(page, index);
                 }
             });
         }
@@ -207,11 +334,12 @@ public final class BoltFile implements Closeable {
         ByteString bucketName = ByteString.copyFromUtf8(name);
         record Element(Page page, int index) {}
         List<Element> matches = new ArrayList<>();
-        new TreeWalker(corruptions).visitSubtree(readPage(meta.root()), ROOT_BUCKET, 0, null, null, (page, index) -> {
-            if (page.key(index).equals(bucketName) && page.isBucket(index)) {
-                matches.add(new Element(page, index));
-            }
-        });
+        new TreeWalker(Order.ASCENDING, corruptions)
+                .visitSubtree(readPage(meta.root()), ROOT_BUCKET, 0, null, null, (page, index) -> {
+                    if (page.key(index).equals(bucketName) && page.isBucket(index)) {
+                        matches.add(new Element(page, index));
+                    }
+                });
         return matches.isEmpty()
                 ? Optional.empty()
                 : Optional.of(
@@ -228,8 +356,8 @@ public final class BoltFile implements Closeable {
         if (root != 0) {
             return readPage(root);
         }
-        Page inline =
-                new Page(path, 0, page.valueOffset(index) + Page.HEADER_BYTES, bucket.substring(Page.HEADER_BYTES));
+        ByteString bytes = bucket.substring(Page.HEADER_BYTES);
+        Page inline = new Page(this, 0, page.valueOffset(index) + Page.HEADER_BYTES, bytes.size(), bytes);
         if (!inline.leaf) {
             throw page.corruptionException(index, "inline bucket has a branch page");
         }
@@ -238,11 +366,6 @@ public final class BoltFile implements Closeable {
 
     /** Reads and parses a page, including its overflow pages. */
     Page readPage(long id) throws IOException, CorruptionException {
-        return new Page(path, id, id * pageSize, readPageBytes(id));
-    }
-
-    /** Reads the bytes of a page, including its overflow pages. */
-    ByteString readPageBytes(long id) throws IOException, CorruptionException {
         if (id < 2 || id >= meta.highWaterMark()) {
             throw corruptionException(
                     0,
@@ -251,9 +374,6 @@ public final class BoltFile implements Closeable {
         }
         ByteString firstPage = read(id * pageSize, pageSize);
         long overflow = Integer.toUnsignedLong(Page.littleEndian(firstPage).getInt(12));
-        if (overflow == 0) {
-            return firstPage;
-        }
         long length = (1 + overflow) * pageSize;
         if (overflow >= meta.highWaterMark() - id) {
             throw corruptionException(
@@ -264,25 +384,33 @@ public final class BoltFile implements Closeable {
             throw corruptionException(
                     id * pageSize + 12, "page " + id + " is implausibly large (" + length + " bytes)");
         }
-        // The page may be valid, but does not fit in the heap.
-        if (length > Runtime.getRuntime().maxMemory() / 4) {
-            throw new IOException("page " + id + " of " + path + " is too large to check (" + length
-                    + " bytes). Check the file on a machine with more memory");
-        }
-        return read(id * pageSize, (int) length);
+        readPages.set(Math.toIntExact(id), Math.toIntExact(id + overflow + 1));
+        int elements = Short.toUnsignedInt(Page.littleEndian(firstPage).getShort(10));
+        int startBytes = (int) Math.min(length, CHUNK_BYTES + (long) elements * Page.ELEMENT_BYTES);
+        ByteString start = startBytes <= pageSize ? firstPage : read(id * pageSize, startBytes);
+        return new Page(this, id, id * pageSize, (int) length, start);
     }
 
     /** Reads a range of the file. A premature end of file is reported as corruption. */
     ByteString read(long offset, int length) throws IOException, CorruptionException {
+        if (length > maxReadBytes) {
+            throw new IOException("an entry of " + path + " is too large to read (" + length
+                    + " bytes). Read the file on a machine with more memory");
+        }
         ByteBuffer bytes = ByteBuffer.allocate(length);
         try {
-            while (bytes.hasRemaining() && channel.read(bytes, offset + bytes.position()) >= 0) {}
+            while (bytes.position() < length) {
+                bytes.limit(Math.min(length, bytes.position() + CHUNK_BYTES));
+                if (content.read(bytes, offset + bytes.position()) < 0) {
+                    break;
+                }
+            }
         } catch (IOException e) {
             throw new IOException(path + ": " + e.getMessage(), e);
         }
-        if (bytes.hasRemaining()) {
+        if (bytes.position() < length) {
             throw corruptionException(
-                    offset, "unexpected end of file: cannot read " + length + " bytes, file size is " + channel.size());
+                    offset, "unexpected end of file: cannot read " + length + " bytes, file size is " + content.size());
         }
         return UnsafeByteOperations.unsafeWrap(bytes.array());
     }
@@ -293,11 +421,11 @@ public final class BoltFile implements Closeable {
 
     /** Rejects empty, compressed and SQLite files with a specific message, because these are common mistakes. */
     private void rejectOtherFormats() throws IOException, CorruptionException {
-        if (channel.size() == 0) {
+        if (content.size() == 0) {
             throw corruptionException(0, "the file is empty");
         }
         String header = HexFormat.of()
-                .formatHex(read(0, (int) Math.min(Page.HEADER_BYTES, channel.size()))
+                .formatHex(read(0, (int) Math.min(Page.HEADER_BYTES, content.size()))
                         .toByteArray());
         if (header.equals(SQLITE_HEADER)) {
             throw new IOException(path + " is a SQLite database, not an etcd database. k3s uses SQLite"
@@ -380,6 +508,12 @@ public final class BoltFile implements Closeable {
         void visit(Page page, int index) throws IOException, CorruptionException;
     }
 
+    /** The order in which keys are visited. */
+    enum Order {
+        ASCENDING,
+        DESCENDING
+    }
+
     /**
      * Traverses trees, visiting each page at most once so that it terminates on any input. Reports corrupt pages and
      * misordered keys, and continues past them.
@@ -389,9 +523,11 @@ public final class BoltFile implements Closeable {
         /** The IDs of the visited pages, including overflow pages. */
         final BitSet visitedPages = new BitSet();
 
+        private final Order order;
         private final Consumer<Corruption> corruptions;
 
-        TreeWalker(Consumer<Corruption> corruptions) {
+        TreeWalker(Order order, Consumer<Corruption> corruptions) {
+            this.order = order;
             this.corruptions = corruptions;
         }
 
@@ -417,17 +553,16 @@ public final class BoltFile implements Closeable {
                 corruptions.accept(e.corruption());
                 return;
             }
-            ByteString previousKey = null;
-            for (int index = 0; index < page.count; index++) {
-                ByteString key = page.key(index);
+            for (int position = 0; position < page.count; position++) {
+                int index = order == Order.ASCENDING ? position : page.count - 1 - position;
                 try {
-                    checkOrder(page, index, treeName, previousKey, lowerBound, upperBound);
-                    previousKey = key;
+                    checkOrder(page, index, treeName, lowerBound, upperBound);
                     if (page.leaf) {
                         visitor.visit(page, index);
                     } else {
                         ByteString nextKey = index + 1 < page.count ? page.key(index + 1) : upperBound;
-                        visitSubtree(readPage(page.child(index)), treeName, depth + 1, key, nextKey, visitor);
+                        visitSubtree(
+                                readPage(page.child(index)), treeName, depth + 1, page.key(index), nextKey, visitor);
                     }
                 } catch (CorruptionException e) {
                     corruptions.accept(e.corruption());
@@ -445,7 +580,7 @@ public final class BoltFile implements Closeable {
             // An inline page has no ID.
             if (page.id != 0) {
                 int from = Math.toIntExact(page.id);
-                int to = from + page.bytes.size() / pageSize;
+                int to = from + page.length / pageSize;
                 if (!visitedPages.get(from, to).isEmpty()) {
                     throw page.corruptionException(0, "page " + page.id + " is referenced more than once");
                 }
@@ -454,15 +589,11 @@ public final class BoltFile implements Closeable {
         }
 
         private void checkOrder(
-                Page page,
-                int index,
-                String treeName,
-                @Nullable ByteString previousKey,
-                @Nullable ByteString lowerBound,
-                @Nullable ByteString upperBound) {
+                Page page, int index, String treeName, @Nullable ByteString lowerBound, @Nullable ByteString upperBound)
+                throws IOException, CorruptionException {
             ByteString key = page.key(index);
             String problem;
-            if (previousKey != null && KEY_ORDER.compare(key, previousKey) <= 0) {
+            if (index > 0 && KEY_ORDER.compare(key, page.key(index - 1)) <= 0) {
                 problem = "is out of order";
             } else if (lowerBound != null && KEY_ORDER.compare(key, lowerBound) < 0) {
                 problem = "is below its page's range";

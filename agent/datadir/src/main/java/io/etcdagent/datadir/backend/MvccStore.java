@@ -6,6 +6,7 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.avaje.jsonb.Json;
 import io.etcdagent.datadir.CorruptionCollector;
 import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.ProtoMessage;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.wal.LockTable;
@@ -22,8 +23,10 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.zip.CRC32C;
@@ -32,7 +35,8 @@ import org.jspecify.annotations.Nullable;
 /**
  * Reads keys, leases and members from a database file, following the schema in etcd's {@code server/storage/schema} and
  * {@code server/storage/mvcc} packages. etcd may have the file open: {@link #read} either sees a single commit or
- * fails. Corrupt parts are reported and skipped. As in etcd itself, all keys are held in memory.
+ * fails. Corrupt parts are reported and skipped. As in etcd itself, all keys are held in memory, except by
+ * {@link #usage}.
  */
 public final class MvccStore {
 
@@ -44,6 +48,17 @@ public final class MvccStore {
     private static final int MAX_ATTEMPTS = 3;
 
     private static final int REVISION_BYTES = 17;
+
+    // The tags of the fields of mvccpb.KeyValue: the field's number, and 2 if it has a length.
+    private static final int KEY_TAG = (1 << 3) | 2;
+    private static final int CREATE_REVISION_TAG = 2 << 3;
+    private static final int MOD_REVISION_TAG = 3 << 3;
+    private static final int VERSION_TAG = 4 << 3;
+    private static final int VALUE_TAG = (5 << 3) | 2;
+    private static final int LEASE_TAG = 6 << 3;
+
+    /** The most that an mvccpb.KeyValue has besides its key and value: six tags, each with a varint. */
+    private static final int MAX_FRAMING_BYTES = 6 * 11;
 
     private final BoltFile file;
     private final CorruptionCollector corruptions = new CorruptionCollector();
@@ -68,17 +83,17 @@ public final class MvccStore {
     /**
      * Runs a query against a single commit of a file.
      *
-     * @throws IOException if the file is missing or unreadable, or changes during every attempt
+     * @throws FileChangedException if the file changes during every attempt
+     * @throws IOException if the file is missing or unreadable
      * @throws CorruptionException if corruption makes the data unreachable
      */
     public static <T> QueryResult<T> read(Path path, Query<T> query) throws IOException, CorruptionException {
         for (int attempt = 0; attempt < MAX_ATTEMPTS; attempt++) {
             try (BoltFile file = BoltFile.open(path)) {
                 try {
-                    MvccStore store = new MvccStore(file);
-                    T value = query.apply(store);
+                    QueryResult<T> result = read(file, query);
                     if (file.isUnchanged()) {
-                        return new QueryResult<>(value, store.corruptions);
+                        return result;
                     }
                 } catch (IOException | CorruptionException e) {
                     if (file.isUnchanged()) {
@@ -87,8 +102,23 @@ public final class MvccStore {
                 }
             }
         }
-        throw new IOException(path + " changes too quickly to be read consistently. Read a snapshot instead:"
-                + " etcd-agentctl snapshot FILE");
+        throw new FileChangedException(path);
+    }
+
+    /** Runs a query once. It is up to the caller to verify that the commit has stayed intact. */
+    public static <T> QueryResult<T> read(BoltFile file, Query<T> query) throws IOException, CorruptionException {
+        MvccStore store = new MvccStore(file);
+        return new QueryResult<>(query.apply(store), store.corruptions);
+    }
+
+    /** Thrown if etcd commits so often that no read of its file sees a single commit. */
+    public static final class FileChangedException extends IOException {
+
+        private static final long serialVersionUID = 1;
+
+        private FileChangedException(Path path) {
+            super(path + " changes too quickly to be read consistently.");
+        }
     }
 
     /**
@@ -177,7 +207,7 @@ public final class MvccStore {
                 parseLong(values.get("term")),
                 latestRevision(compaction),
                 compaction.revision(),
-                compaction.finished(),
+                compaction.finishedRevision() == compaction.revision(),
                 clusterVersion(),
                 parseString(values.get("storageVersion")),
                 ByteString.copyFrom(new byte[] {1}).equals(readBucket("auth").get("authEnabled")),
@@ -193,7 +223,6 @@ public final class MvccStore {
      *
      * @param lease the ID of the attached lease, or 0
      * @param deleted whether the key is deleted, in which case lease, version and value size are 0
-     * @param olderBytes the size of the key's older revisions, which only compaction frees
      */
     @SuppressWarnings("ArrayRecordComponent") // never compared, and the array is not shared
     public record Key(
@@ -203,8 +232,7 @@ public final class MvccStore {
             long version,
             long lease,
             int valueSize,
-            boolean deleted,
-            long olderBytes) {}
+            boolean deleted) {}
 
     /** Sorted keys, including deleted keys that have not been compacted. */
     public record Keys(long revision, List<Key> keys) {}
@@ -224,7 +252,6 @@ public final class MvccStore {
                 Key previous = latestByKey.get(change.key());
                 // Copy the key, so that it does not retain its page.
                 byte[] name = previous == null ? change.key().toByteArray() : previous.name();
-                long olderBytes = previous == null ? 0 : previous.olderBytes() + name.length + previous.valueSize();
                 latestByKey.put(
                         UnsafeByteOperations.unsafeWrap(name),
                         new Key(
@@ -234,14 +261,132 @@ public final class MvccStore {
                                 change.version(),
                                 change.lease(),
                                 change.value().size(),
-                                change.deleted(),
-                                olderBytes));
+                                change.deleted()));
             }
         });
         List<Key> keys = new ArrayList<>(latestByKey.values());
         latestByKey.clear();
         keys.sort(Comparator.comparing(Key::name, Arrays::compareUnsigned));
         return new Keys(revision, keys);
+    }
+
+    /**
+     * Returns the keys with a prefix at a revision, with their values, sorted by name.
+     *
+     * @param requestedRevision the revision, or empty for the latest
+     * @throws IOException if the revision is compacted or in the future
+     */
+    public Changes values(OptionalLong requestedRevision, byte[] prefix) throws IOException, CorruptionException {
+        long revision = resolveRevision(requestedRevision);
+        ByteString keyPrefix = ByteString.copyFrom(prefix);
+        Map<ByteString, Change> latestByKey = new TreeMap<>(ByteString.unsignedLexicographicalComparator());
+        forEachChange(revision, change -> {
+            if (change.key().startsWith(keyPrefix)) {
+                // A put would keep the former key, and with it the former page.
+                latestByKey.remove(change.key());
+                if (!change.deleted()) {
+                    latestByKey.put(change.key(), change);
+                }
+            }
+        });
+        return new Changes(revision, List.copyOf(latestByKey.values()));
+    }
+
+    /**
+     * What takes the space of a database at a revision. Later revisions are not counted.
+     *
+     * @param databaseBytes the size that counts toward the quota, including free pages
+     * @param liveBytes the size of all current keys and values, also outside the prefix
+     * @param oldRevisionBytes the stored size of all overwritten and deleted entries, which a compaction frees
+     * @param prefixes the parts of the prefix
+     */
+    public record Usage(
+            long revision,
+            long databaseBytes,
+            long liveBytes,
+            long oldRevisionBytes,
+            List<PrefixSizes.Size> prefixes) {}
+
+    /** Observes a long read. It may throw an unchecked exception to abort the read. */
+    @FunctionalInterface
+    public interface Progress {
+
+        /** Called for each entry with the bytes so far. They exceed the file's size if it takes several passes. */
+        void onRead(long bytes);
+    }
+
+    /**
+     * Measures what takes the space, with at most 10 MiB of memory for any number and size of keys.
+     *
+     * @param requestedRevision the revision, or empty for the latest
+     * @param depth see {@link PrefixSizes#PrefixSizes(byte[], OptionalInt)}
+     * @throws IOException if the revision is compacted or in the future
+     */
+    public Usage usage(OptionalLong requestedRevision, byte[] prefix, OptionalInt depth, Progress progress)
+            throws IOException, CorruptionException {
+        long revision = resolveRevision(requestedRevision);
+        UsageCounter counter = new UsageCounter(
+                visitor -> forEachEntryBackward(revision, visitor),
+                readCompaction().finishedRevision(),
+                progress);
+        PrefixSizes sizes = new PrefixSizes(prefix, depth);
+        UsageCounter.Totals totals = counter.count(sizes);
+        if (!sizes.isExact()) {
+            sizes.restart();
+            counter.count(sizes);
+        }
+        long databaseBytes = file.meta().highWaterMark() * file.meta().pageSize();
+        return new Usage(revision, databaseBytes, totals.liveBytes(), totals.oldRevisionBytes(), sizes.split());
+    }
+
+    /** Visits all entries up to a revision, newest first, without reading their values. */
+    private void forEachEntryBackward(long revision, Consumer<UsageCounter.Entry> visitor)
+            throws IOException, CorruptionException {
+        BoltFile.ElementVisitor reader = (page, index) -> {
+            long storedBytes = Page.ELEMENT_BYTES + page.key(index).size() + page.valueLength(index);
+            long bytesBeforeValue = countBytesBeforeValue(page.valueStart(index, MAX_FRAMING_BYTES));
+            page.visit(index, page.valueStart(index, bytesBeforeValue), (key, start) -> {
+                if (mainRevision(key) <= revision && !isRevisionBump(key, start)) {
+                    visitor.accept(parseEntry(key, start, storedBytes));
+                }
+            });
+        };
+        file.walk("key", BoltFile.Order.DESCENDING, reader, corruptions);
+    }
+
+    /** Returns an upper bound for the offset of the value in an mvccpb.KeyValue, whose first field is the key. */
+    private static long countBytesBeforeValue(ByteString start) {
+        try {
+            CodedInputStream fields = start.newCodedInput();
+            fields.readTag();
+            return Integer.toUnsignedLong(fields.readRawVarint32()) + MAX_FRAMING_BYTES;
+        } catch (IOException e) {
+            // The entry is empty or malformed, which its parser decides.
+            return MAX_FRAMING_BYTES;
+        }
+    }
+
+    /** Parses an mvccpb.KeyValue up to the length of its value. etcd writes the fields in the order of their numbers. */
+    private static UsageCounter.Entry parseEntry(ByteString entryKey, ByteString start, long storedBytes)
+            throws IOException {
+        long revision = mainRevision(entryKey);
+        ByteString key = ByteString.EMPTY;
+        long version = 0;
+        CodedInputStream fields = start.newCodedInput();
+        int tag = fields.readTag();
+        for (; tag != 0 && tag != VALUE_TAG; tag = fields.readTag()) {
+            switch (tag) {
+                case KEY_TAG -> key = fields.readBytes();
+                case VERSION_TAG -> version = fields.readInt64();
+                default -> fields.skipField(tag);
+            }
+        }
+        long valueBytes = tag == 0 ? 0 : Integer.toUnsignedLong(fields.readRawVarint32());
+        if (key.isEmpty() || valueBytes > storedBytes) {
+            throw new IOException("revision " + revision + (key.isEmpty() ? " has no key" : " is truncated"));
+        }
+        return new UsageCounter.Entry(
+                revision, key.toByteArray(), entryKey.size() > REVISION_BYTES, version, valueBytes, storedBytes);
     }
 
     /**
@@ -273,17 +418,17 @@ public final class MvccStore {
         }
     }
 
-    /** The revisions of a key, oldest first. */
-    public record History(long revision, List<Change> changes) {}
+    /** Revisions of keys, as of a revision of the store. */
+    public record Changes(long revision, List<Change> changes) {}
 
     /**
-     * Returns the uncompacted revisions of a key.
+     * Returns the uncompacted revisions of a key, oldest first.
      *
      * @param requestedRevision the last revision to include, or empty for the latest
      * @param allChanges false to return only the last change
      * @throws IOException if the revision is compacted or in the future
      */
-    public History history(OptionalLong requestedRevision, byte[] name, boolean allChanges)
+    public Changes history(OptionalLong requestedRevision, byte[] name, boolean allChanges)
             throws IOException, CorruptionException {
         long revision = resolveRevision(requestedRevision);
         ByteString key = ByteString.copyFrom(name);
@@ -296,7 +441,7 @@ public final class MvccStore {
                 history.add(change);
             }
         });
-        return new History(revision, history);
+        return new Changes(revision, history);
     }
 
     /**
@@ -489,7 +634,7 @@ public final class MvccStore {
     }
 
     /** The latest compaction. etcd rejects reads of older revisions as soon as a compaction is scheduled. */
-    private record Compaction(long revision, boolean finished) {}
+    private record Compaction(long revision, long finishedRevision) {}
 
     private Compaction readCompaction() throws IOException, CorruptionException {
         AtomicLong scheduledRevision = new AtomicLong();
@@ -501,9 +646,7 @@ public final class MvccStore {
                 default -> {}
             }
         });
-        return new Compaction(
-                Math.max(scheduledRevision.get(), finishedRevision.get()),
-                scheduledRevision.get() <= finishedRevision.get());
+        return new Compaction(Math.max(scheduledRevision.get(), finishedRevision.get()), finishedRevision.get());
     }
 
     /** Returns the revision of the last entry or, if that is corrupt, of the last readable entry. */
@@ -567,12 +710,12 @@ public final class MvccStore {
         fields.enableAliasing(true);
         for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
             switch (tag) {
-                case (1 << 3) | 2 -> key = fields.readBytes();
-                case 2 << 3 -> createRevision = fields.readInt64();
-                case 3 << 3 -> modRevision = fields.readInt64();
-                case 4 << 3 -> version = fields.readInt64();
-                case (5 << 3) | 2 -> value = fields.readBytes();
-                case 6 << 3 -> lease = fields.readInt64();
+                case KEY_TAG -> key = fields.readBytes();
+                case CREATE_REVISION_TAG -> createRevision = fields.readInt64();
+                case MOD_REVISION_TAG -> modRevision = fields.readInt64();
+                case VERSION_TAG -> version = fields.readInt64();
+                case VALUE_TAG -> value = fields.readBytes();
+                case LEASE_TAG -> lease = fields.readInt64();
                 default -> fields.skipField(tag);
             }
         }

@@ -1,16 +1,16 @@
 package io.etcdagent.datadir.backend;
 
 import com.google.protobuf.ByteString;
-import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionException;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
-import java.nio.file.Path;
 
 /**
  * A branch or leaf page, including its overflow pages, as defined in bbolt's {@code internal/common/page.go}. The
  * constructor verifies that the elements are in bounds and do not overlap; {@link BoltFile} verifies the child pages.
+ * Only the start of a large page is in memory. The rest is read on demand, because a leaf can have several values of
+ * megabytes each.
  */
 final class Page {
 
@@ -19,7 +19,7 @@ final class Page {
     private static final int LEAF = 0x02;
     private static final int META = 0x04;
     private static final int FREELIST = 0x10;
-    private static final int ELEMENT_BYTES = 16;
+    static final int ELEMENT_BYTES = 16;
 
     /**
      * The size limit of a branch page. It fits thousands of etcd's short keys, yet all branch pages on the path to a
@@ -30,8 +30,9 @@ final class Page {
     final long id;
     final boolean leaf;
     final int count;
-    final ByteString bytes;
-    private final Path file;
+    final int length;
+    private final ByteString bytes;
+    private final BoltFile file;
     private final long offset;
     private final ByteBuffer buffer;
 
@@ -40,11 +41,14 @@ final class Page {
      *
      * @param id the expected page ID, or 0 for an inline page
      * @param offset the file offset of the page
+     * @param length the size of the page in bytes
+     * @param bytes the start of the page, which includes the headers of its elements
      */
-    Page(Path file, long id, long offset, ByteString bytes) throws CorruptionException {
+    Page(BoltFile file, long id, long offset, int length, ByteString bytes) throws CorruptionException {
         this.file = file;
         this.id = id;
         this.offset = offset;
+        this.length = length;
         this.bytes = bytes;
         this.buffer = littleEndian(bytes);
         if (bytes.size() < HEADER_BYTES) {
@@ -65,10 +69,9 @@ final class Page {
     }
 
     private void checkElements() throws CorruptionException {
-        if (!leaf && (count == 0 || bytes.size() > MAX_BRANCH_BYTES)) {
+        if (!leaf && (count == 0 || length > MAX_BRANCH_BYTES)) {
             throw corruptionExceptionAtOffset(
-                    10,
-                    "branch page " + id + " has an invalid size (" + bytes.size() + " bytes, " + count + " children)");
+                    10, "branch page " + id + " has an invalid size (" + length + " bytes, " + count + " children)");
         }
         long end = HEADER_BYTES + (long) count * ELEMENT_BYTES;
         if (end > bytes.size()) {
@@ -77,15 +80,15 @@ final class Page {
         // Invariant: the preceding elements do not overlap, and all of them end at or before offset "end".
         for (int index = 0; index < count; index++) {
             long start = dataOffset(index);
-            long length = keyLength(index) + valueLength(index);
+            long size = keyLength(index) + valueLength(index);
             // An empty element may be anywhere within the page.
-            if ((length > 0 && start < end) || length > bytes.size() - start) {
+            if ((size > 0 && start < end) || size > length - start) {
                 throw corruptionException(
                         index,
-                        "element " + index + " of page " + id + " (bytes " + start + " to " + (start + length)
+                        "element " + index + " of page " + id + " (bytes " + start + " to " + (start + size)
                                 + ") is out of bounds or overlaps another");
             }
-            end = length > 0 ? start + length : end;
+            end = size > 0 ? start + size : end;
         }
     }
 
@@ -119,18 +122,27 @@ final class Page {
         return readUint32(buffer, elementOffset(index) + (leaf ? 8 : 4));
     }
 
-    private long valueLength(int index) {
+    long valueLength(int index) {
         return leaf ? readUint32(buffer, elementOffset(index) + 12) : 0;
     }
 
-    ByteString key(int index) {
-        int start = (int) dataOffset(index);
-        return bytes.substring(start, start + (int) keyLength(index));
+    ByteString key(int index) throws IOException, CorruptionException {
+        return slice(dataOffset(index), keyLength(index));
     }
 
-    ByteString value(int index) {
-        int start = (int) (dataOffset(index) + keyLength(index));
-        return bytes.substring(start, start + (int) valueLength(index));
+    ByteString value(int index) throws IOException, CorruptionException {
+        return valueStart(index, Long.MAX_VALUE);
+    }
+
+    /** Returns at most the first {@code maxBytes} of an element's value. */
+    ByteString valueStart(int index, long maxBytes) throws IOException, CorruptionException {
+        return slice(dataOffset(index) + keyLength(index), Math.min(valueLength(index), maxBytes));
+    }
+
+    private ByteString slice(long start, long size) throws IOException, CorruptionException {
+        return start + size <= bytes.size()
+                ? bytes.substring((int) start, (int) (start + size))
+                : file.read(offset + start, (int) size);
     }
 
     /** Returns the file offset of an element's value. */
@@ -148,9 +160,15 @@ final class Page {
     }
 
     /** Passes a leaf element to the visitor, and rethrows parse errors as {@link CorruptionException}. */
-    void visit(int index, BoltFile.EntryVisitor visitor) throws CorruptionException {
+    void visit(int index, BoltFile.EntryVisitor visitor) throws IOException, CorruptionException {
+        visit(index, value(index), visitor);
+    }
+
+    /** Like {@link #visit(int, BoltFile.EntryVisitor)}, with a part of the value that the caller has read. */
+    void visit(int index, ByteString value, BoltFile.EntryVisitor visitor) throws IOException, CorruptionException {
+        ByteString key = key(index);
         try {
-            visitor.visit(key(index), value(index));
+            visitor.visit(key, value);
         } catch (IOException e) {
             throw corruptionException(index, String.valueOf(e.getMessage()));
         }
@@ -161,6 +179,6 @@ final class Page {
     }
 
     private CorruptionException corruptionExceptionAtOffset(int position, String problem) {
-        return new CorruptionException(new Corruption(file.toString(), offset + position, problem));
+        return file.corruptionException(offset + position, problem);
     }
 }

@@ -11,6 +11,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.Random;
 import org.junit.jupiter.api.BeforeAll;
@@ -62,6 +63,7 @@ class CorruptDatabaseIT {
                 MvccStore::info,
                 MvccStore::members,
                 MvccStore::leases,
+                store -> store.usage(OptionalLong.empty(), new byte[0], OptionalInt.empty(), count -> {}),
                 store -> store.history(OptionalLong.empty(), new byte[] {'a'}, true))) {
             try {
                 Object value = MvccStore.read(file, query).value();

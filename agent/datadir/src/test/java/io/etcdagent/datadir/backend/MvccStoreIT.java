@@ -23,6 +23,7 @@ import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
@@ -229,7 +230,8 @@ class MvccStoreIT {
     }
 
     @Test
-    void keys_countsBytesOfOlderRevisions() throws Exception {
+    void usage_countsOldRevisionsAtTheirStoredSize() throws Exception {
+        String longKey = "k".repeat(100_000);
         Path file = Files.write(
                 directory.resolve("db"),
                 new StoreWriter()
@@ -237,15 +239,17 @@ class MvccStoreIT {
                         .put("a", "123")
                         .put("b", "1")
                         .delete("b")
+                        .put(longKey, "v".repeat(300_000))
+                        .put("empty", "")
                         .write());
-        List<MvccStore.Key> keys = read(file, store -> store.keys(OptionalLong.empty(), new byte[0]))
-                .keys();
-        assertEquals(
-                List.of("a 3 older 3", "b 0 older 2, deleted"),
-                keys.stream()
-                        .map(key -> latin1(key.name()) + ' ' + key.valueSize() + " older " + key.olderBytes()
-                                + (key.deleted() ? ", deleted" : ""))
-                        .toList());
+
+        MvccStore.Usage usage =
+                read(file, store -> store.usage(OptionalLong.empty(), new byte[0], OptionalInt.of(0), bytes -> {}));
+
+        assertEquals(4 + 400_000 + 5, usage.liveBytes());
+        // Each has 33 bytes for its element and its revision. Then come the key, the three numbers and the value.
+        assertEquals((33 + 3 + 6 + 4) + (33 + 3 + 6 + 3) + (34 + 3), usage.oldRevisionBytes());
+        assertEquals(3, usage.prefixes().get(0).keys());
     }
 
     @Test
@@ -293,13 +297,9 @@ class MvccStoreIT {
         assertEquals(300, keys.size());
         assertEquals(2, attempts[0]);
 
-        String message = String.valueOf(assertThrows(
-                        IOException.class,
-                        () -> read(
-                                file,
-                                store -> Files.write(file, attempts[0]++ % 2 == 0 ? smallDatabase : largeDatabase)))
-                .getMessage());
-        assertTrue(message.contains("etcd-agentctl snapshot"), message);
+        assertThrows(
+                MvccStore.FileChangedException.class,
+                () -> read(file, store -> Files.write(file, attempts[0]++ % 2 == 0 ? smallDatabase : largeDatabase)));
         assertEquals(5, attempts[0]);
     }
 

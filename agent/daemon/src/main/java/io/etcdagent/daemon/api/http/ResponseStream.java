@@ -138,6 +138,11 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
         connection.runOnEventLoop(() -> send(chunk).addListener(this::onChunkWritten));
     }
 
+    @Override
+    public boolean isWritable() {
+        return writePermit.availablePermits() > 0;
+    }
+
     private void onChunkWritten(Future<?> future) {
         if (future.isSuccess()) {
             writePermit.release();

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;

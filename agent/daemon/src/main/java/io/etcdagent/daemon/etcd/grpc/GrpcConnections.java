@@ -40,7 +40,10 @@ public final class GrpcConnections implements EtcdConnections {
     /** How long to wait for the answer to a keepalive ping. gRPC also uses this value for TCP_USER_TIMEOUT. */
     private static final long KEEPALIVE_TIMEOUT_SECONDS = 5;
 
-    /** The HTTP/2 flow control window. It is fixed to save memory: gRPC would grow it to 8 MiB during a snapshot. */
+    /**
+     * The HTTP/2 flow control window. It is fixed to save memory: gRPC would grow it to 8 MiB during a snapshot. {@code
+     * HeldSnapshot} relies on its size.
+     */
     private static final int FLOW_CONTROL_WINDOW_BYTES = 1 << 20;
 
     private static final long CLOSE_TIMEOUT_SECONDS = 2;

@@ -11,23 +11,27 @@ import io.etcdagent.daemon.etcd.client.KeyPage;
 import io.etcdagent.daemon.etcd.client.WatchBatch;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.LeaseView;
-import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.KeyResponse;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
+import java.nio.file.Path;
 import java.time.Duration;
-import java.util.Base64;
 import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.OptionalLong;
 import java.util.concurrent.Semaphore;
+import java.util.function.LongSupplier;
 
 /**
  * Executes data queries and writes the results to an {@link Output}. If an {@link EtcdException} is thrown after the
@@ -40,7 +44,7 @@ public final class DataReader {
      * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB
      * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
      * negligible memory, and a watch holds one 2 MiB response. In the worst case, three scans and two watches use 17.5
-     * MiB.
+     * MiB. A read of the database file holds up to 10 MiB, and counts as two.
      *
      * <p>Watches have a separate limit, because they can run for days and must not starve other reads.
      */
@@ -48,9 +52,6 @@ public final class DataReader {
 
     /** The maximum number of concurrent watches. See {@link #MAX_READS} for the memory budget. */
     private static final int MAX_WATCHES = 2;
-
-    /** The memory budget for the per-prefix statistics. If it is exceeded, the smallest prefixes are merged. */
-    private static final long MAX_PREFIX_BYTES = 2 << 20;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
@@ -89,12 +90,12 @@ public final class DataReader {
     public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
 
     /**
-     * Aggregates key counts and sizes by prefix. See {@link KeysQuery} for the other parameters.
+     * Measures what takes the space. A member without a leader is read as if {@code stale} were set. See {@link KeysQuery} for the other parameters.
      *
-     * @param depth the number of levels below the prefix
+     * @param depth the level below the prefix at which to split, or empty to descend to where the bytes are
      */
     @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
-    public record PrefixesQuery(byte[] prefix, int depth, long revision, boolean stale) implements Query {}
+    public record PrefixesQuery(byte[] prefix, OptionalInt depth, long revision, boolean stale) implements Query {}
 
     /**
      * Lists all leases.
@@ -140,8 +141,30 @@ public final class DataReader {
         EtcdConnection find(String member) throws EtcdException;
     }
 
+    /** Locates the local member's database file. */
+    public interface FileFinder {
+
+        /** Returns the file according to etcd's settings, or empty if they are unknown. It may be the wrong one. */
+        Optional<Path> find();
+    }
+
+    /** Judges the size of a database. */
+    public interface SpaceAdvisor {
+
+        /** Returns the local member's quota in bytes, or empty if it has none or it is unknown. Does not block. */
+        OptionalLong quotaBytes();
+
+        /** Returns the steps that the database needs, in order. May wait for a health check. */
+        List<NextStep> spaceSteps(SpaceUsage usage);
+    }
+
+    /** What this host knows of its member's database, besides what etcd's API tells. */
+    public record LocalDatabase(FileFinder file, SpaceAdvisor advisor) {}
+
     private final EtcdFailover members;
     private final MemberFinder finder;
+    private final LocalDatabase local;
+    private final LongSupplier nanoClock;
     private final PagePlanner.PageSizes sizes;
     private final Semaphore readPermits = new Semaphore(MAX_READS);
     private final Semaphore watchPermits = new Semaphore(MAX_WATCHES);
@@ -151,13 +174,20 @@ public final class DataReader {
      *
      * @param members the members to read from, local member first
      */
-    public DataReader(EtcdFailover members, MemberFinder finder) {
-        this(members, finder, PagePlanner.PageSizes.DEFAULT);
+    public DataReader(EtcdFailover members, MemberFinder finder, LocalDatabase local, LongSupplier nanoClock) {
+        this(members, finder, local, nanoClock, PagePlanner.PageSizes.DEFAULT);
     }
 
-    DataReader(EtcdFailover members, MemberFinder finder, PagePlanner.PageSizes sizes) {
+    DataReader(
+            EtcdFailover members,
+            MemberFinder finder,
+            LocalDatabase local,
+            LongSupplier nanoClock,
+            PagePlanner.PageSizes sizes) {
         this.members = members;
         this.finder = finder;
+        this.local = local;
+        this.nanoClock = nanoClock;
         this.sizes = sizes;
     }
 
@@ -180,15 +210,15 @@ public final class DataReader {
 
     void keys(KeysQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         PageRequest range = prefixRange(query.prefix(), query.revision(), query.stale(), query.keysOnly());
-        scan(
-                range,
-                output,
-                (scanner, lines) -> scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
+        runScanner(openerOf(range, output), range, output, (scanner, lines) -> {
+            lines.writeHeader(scanner.header());
+            lines.writeTrailer(scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
+        });
     }
 
     void key(KeyQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), false);
-        runScanner(request, output, (scanner, lines) -> {
+        runScanner(openerOf(request, output), request, output, (scanner, lines) -> {
             // Nothing is written before the result is known, so that a failure still gets an error status.
             InspectHeader header = scanner.header();
             if (scanner.scan((key, hasValue) -> lines.writeKeyResponse(header, key, hasValue, query.valueBytes()))
@@ -199,24 +229,30 @@ public final class DataReader {
         });
     }
 
-    /** Writes the statistics of each prefix, largest first. Each prefix is followed by its child prefixes. */
     void prefixes(PrefixesQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        scan(prefixRange(query.prefix(), query.revision(), query.stale(), false), output, (scanner, lines) -> {
-            PrefixSizes prefixSizes = new PrefixSizes(query.prefix(), query.depth(), MAX_PREFIX_BYTES);
-            scanner.scan((key, hasValue) -> prefixSizes.add(
-                    key.key(), (long) key.key().length + key.value().size(), key.modRevision()));
-            List<PrefixSizes.Size> prefixes = prefixSizes.finish();
-            for (PrefixSizes.Size prefixSize : prefixes) {
-                lines.writeLine(InspectLine.of(new PrefixSizeView(
-                        base64(prefixSize.prefix()),
-                        prefixSize.depth(),
-                        prefixSize.keys(),
-                        prefixSize.bytes(),
-                        prefixSize.latestRevision(),
-                        prefixSize.foldedCount() == 0 ? null : prefixSize.foldedCount())));
+        PageRequest range = prefixRange(query.prefix(), query.revision(), true, false);
+        // What fills a member is worth knowing most when the cluster is in trouble.
+        EtcdFailover.Call<KeyScanner> opener = (member, timeout) -> {
+            boolean stale = query.stale() || member.status(timeout).leader().isNone();
+            return openerOf(prefixRange(query.prefix(), query.revision(), stale, false), output)
+                    .apply(member, timeout);
+        };
+        runScanner(opener, range, output, (scanner, lines) -> {
+            MemberStatus status = scanner.member().status(CALL_TIMEOUT);
+            lines.writeHeader(scanner.header());
+            UsageReader usage = new UsageReader(query, scanner, status, local, output, lines, nanoClock);
+            if (!scanner.member().endpoint().equals(finder.find("").endpoint())) {
+                usage.readApi("the local member is not available, so another one was read");
+            } else if (!readPermits.tryAcquire()) {
+                usage.readApi("the agent is busy with other reads");
+            } else {
+                try {
+                    usage.readFile();
+                } finally {
+                    readPermits.release();
+                }
             }
-            return prefixes.size();
         });
     }
 
@@ -367,19 +403,8 @@ public final class DataReader {
         return new PageRequest(from, KeyPage.prefixEnd(prefix), 0, revision, stale, keysOnly);
     }
 
-    /** Writes the lines between the header and the trailer of a scan. */
-    private interface ScanWriter {
-
-        /** Returns the number of lines written. */
-        long write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
-    }
-
-    private void scan(PageRequest range, Output output, ScanWriter writer)
-            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        runScanner(range, output, (scanner, lines) -> {
-            lines.writeHeader(scanner.header());
-            lines.writeTrailer(writer.write(scanner, lines));
-        });
+    private EtcdFailover.Call<KeyScanner> openerOf(PageRequest range, Output output) {
+        return (member, timeout) -> KeyScanner.open(member, range, sizes, output, timeout);
     }
 
     /** Writes a whole response from an open scanner. */
@@ -387,15 +412,13 @@ public final class DataReader {
         void write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
     }
 
-    private void runScanner(PageRequest range, Output output, ResponseWriter writer)
+    private void runScanner(
+            EtcdFailover.Call<KeyScanner> opener, PageRequest range, Output output, ResponseWriter writer)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         runWithPermit(readPermits, () -> {
             JsonLinesWriter lines = new JsonLinesWriter(output);
             try {
-                KeyScanner scanner = members.call(
-                        FIRST_PAGE_TIMEOUT,
-                        (member, timeout) -> KeyScanner.open(member, range, sizes, output, timeout));
-                writer.write(scanner, lines);
+                writer.write(members.call(FIRST_PAGE_TIMEOUT, opener), lines);
             } catch (EtcdException e) {
                 // Flush, so that the problem line follows everything written so far.
                 lines.flush();
@@ -411,14 +434,10 @@ public final class DataReader {
     private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
         try (WatchStream changes =
                 members.call(CALL_TIMEOUT, (member, timeout) -> member.openWatchStream(prefix, 1, timeout))) {
-            changes.next(Deadline.after(CALL_TIMEOUT, System::nanoTime));
+            changes.next(Deadline.after(CALL_TIMEOUT, nanoClock));
             return compacted;
         } catch (EtcdException e) {
             return compacted.withOldestRevision(e.oldestRevision().orElse(0));
         }
-    }
-
-    private static String base64(byte[] bytes) {
-        return Base64.getEncoder().encodeToString(bytes);
     }
 }

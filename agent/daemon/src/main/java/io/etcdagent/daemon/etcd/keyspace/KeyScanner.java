@@ -75,6 +75,11 @@ final class KeyScanner {
         return scanner;
     }
 
+    /** Returns the member that serves the scan. */
+    EtcdConnection member() {
+        return member;
+    }
+
     /** Returns the header line. Must be called before {@link #scan}. */
     InspectHeader header() {
         KeyPage firstPage = Objects.requireNonNull(page).keys();

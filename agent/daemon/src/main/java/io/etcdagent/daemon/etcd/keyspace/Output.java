@@ -10,6 +10,9 @@ public interface Output {
      */
     void write(byte[] bytes, int offset, int length) throws ClientDisconnectedException;
 
+    /** Returns whether the next write would return without waiting for the client. */
+    boolean isWritable();
+
     /** Sets the total length. Must be called before the first write. */
     void setContentLength(long bytes);
 

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
+import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.spelling.Spelling;

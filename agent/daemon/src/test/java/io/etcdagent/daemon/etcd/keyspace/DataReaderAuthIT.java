@@ -2,6 +2,7 @@ package io.etcdagent.daemon.etcd.keyspace;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -9,8 +10,10 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.LocalCluster;
 import java.nio.file.Files;
@@ -19,6 +22,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
+import java.util.OptionalInt;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
@@ -64,7 +68,11 @@ class DataReaderAuthIT {
         try (TestConnections connections = TestConnections.plain(new EtcdLogin(user, file))) {
             EtcdFailover members = new EtcdFailover(
                     () -> List.of(connections.to(cluster.member(0))), Duration.ofSeconds(5), System::nanoTime);
-            action.run(new DataReader(members, name -> connections.to(cluster.member(0))));
+            action.run(new DataReader(
+                    members,
+                    name -> connections.to(cluster.member(0)),
+                    LocalDatabases.of(cluster.member(0)),
+                    System::nanoTime));
         }
     }
 
@@ -95,6 +103,25 @@ class DataReaderAuthIT {
             assertDenied("user grant-role agent root", reader::roles);
             assertDenied("user grant-role agent root", () -> reader.snapshot("", new RecordingOutput()));
         });
+    }
+
+    private static DatabaseUsage usage(DataReader reader, String prefix) throws Exception {
+        RecordingOutput output = new RecordingOutput();
+        reader.prefixes(new PrefixesQuery(prefix.getBytes(UTF_8), OptionalInt.empty(), 0, false), output);
+        return output.usage();
+    }
+
+    @Test
+    void prefixes_readableFile_showsNoMoreThanEtcdAllows() throws Exception {
+        runAs("agent", reader -> {
+            DatabaseUsage usage = usage(reader, "/app/");
+            assertNull(usage.liveBytes());
+            assertNull(usage.oldRevisionBytes());
+            assertTrue(String.valueOf(usage.limitation()).endsWith("lacks the role root"), usage::toString);
+            assertDenied("etcd user agent needs read permission", () -> usage(reader, "/other/"));
+            assertDenied("etcd user agent needs read permission", () -> usage(reader, ""));
+        });
+        runAs("root", reader -> assertEquals(0, usage(reader, "").oldRevisionBytes()));
     }
 
     @Test

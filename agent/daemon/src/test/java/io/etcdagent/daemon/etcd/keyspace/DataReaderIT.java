@@ -36,6 +36,7 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalInt;
 import java.util.Random;
 import java.util.TreeMap;
 import java.util.concurrent.CountDownLatch;
@@ -78,7 +79,8 @@ class DataReaderIT {
     private static DataReader reader(PageSizes sizes) {
         EtcdFailover members =
                 new EtcdFailover(() -> List.of(connections.to(member())), Duration.ofSeconds(30), System::nanoTime);
-        return new DataReader(members, name -> connections.to(member()), sizes);
+        return new DataReader(
+                members, name -> connections.to(member()), LocalDatabases.of(member()), System::nanoTime, sizes);
     }
 
     private static PageSizes pageSize(int keys) {
@@ -285,10 +287,10 @@ class DataReaderIT {
         writer.put("/t/a/1", "xx")
                 .put("/t/a/2", "yyyy")
                 .put("/t/b/c/1", "z".repeat(100))
-                .put("/t/d", "");
-        long revision = writer.flush();
+                .put("/t/d", "")
+                .flush();
         RecordingOutput output = new RecordingOutput();
-        reader(pageSize(2)).prefixes(new PrefixesQuery("/t/".getBytes(UTF_8), 2, 0, false), output);
+        reader(pageSize(2)).prefixes(new PrefixesQuery("/t/".getBytes(UTF_8), OptionalInt.of(2), 0, false), output);
 
         List<PrefixSizeView> prefixes = new ArrayList<>();
         output.lines().forEach(line -> {
@@ -298,16 +300,15 @@ class DataReaderIT {
         });
         assertEquals(
                 List.of(
-                        prefixSize("/t/", 0, 4, 6 + 2 + 6 + 4 + 8 + 100 + 4, revision),
-                        prefixSize("/t/b/", 1, 1, 108, revision),
-                        prefixSize("/t/b/c/", 2, 1, 108, revision),
-                        prefixSize("/t/a/", 1, 2, 18, revision)),
+                        prefixSize("/t/b/c/", false, 1, 8 + 100),
+                        prefixSize("/t/a/", false, 2, 6 + 2 + 6 + 4),
+                        prefixSize("/t/", true, 1, 4)),
                 prefixes);
     }
 
-    private static PrefixSizeView prefixSize(String prefix, int depth, long keys, long bytes, long maxModRevision) {
+    private static PrefixSizeView prefixSize(String prefix, boolean remainder, long keys, long bytes) {
         return new PrefixSizeView(
-                Base64.getEncoder().encodeToString(prefix.getBytes(UTF_8)), depth, keys, bytes, maxModRevision, null);
+                Base64.getEncoder().encodeToString(prefix.getBytes(UTF_8)), remainder, keys, bytes, 0L);
     }
 
     @Test

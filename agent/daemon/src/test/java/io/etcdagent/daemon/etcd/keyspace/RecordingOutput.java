@@ -9,6 +9,7 @@ import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 
 /** Records the output in memory. A listener runs before each write and may throw to fail the write. */
 final class RecordingOutput implements Output {
@@ -21,6 +22,7 @@ final class RecordingOutput implements Output {
     private final WriteListener listener;
     private volatile Runnable disconnectCallback = () -> {};
     private int writes;
+    private boolean writable = true;
 
     RecordingOutput() {
         this(write -> {});
@@ -37,6 +39,16 @@ final class RecordingOutput implements Output {
     public synchronized void write(byte[] source, int offset, int length) throws ClientDisconnectedException {
         listener.beforeWrite(writes++);
         bytes.write(source, offset, length);
+    }
+
+    @Override
+    public boolean isWritable() {
+        return writable;
+    }
+
+    /** Simulates a client that has stopped reading, although writes still return. */
+    void setWritable(boolean writable) {
+        this.writable = writable;
     }
 
     @Override
@@ -65,6 +77,14 @@ final class RecordingOutput implements Output {
             }
         }
         return lines;
+    }
+
+    InspectLine.DatabaseUsage usage() {
+        return lines().stream()
+                .map(InspectLine::usage)
+                .filter(Objects::nonNull)
+                .findFirst()
+                .orElseThrow();
     }
 
     KeyResponse keyResponse() throws MalformedMessageException {

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.decision.advice;
+package io.etcdagent.daemon.etcd.model;
 
 /**
  * What fills the local member's database. Whatever the three parts leave of the file is overhead.
@@ -12,7 +12,7 @@ package io.etcdagent.daemon.decision.advice;
 public record SpaceUsage(long fileBytes, long liveBytes, long oldRevisionBytes, long freeBytes, long revision) {
 
     /** Estimates the pages that a compaction frees: the old revisions, and their share of the overhead. */
-    long compactableBytes() {
+    public long compactableBytes() {
         double share = oldRevisionBytes / (double) Math.max(1, liveBytes + oldRevisionBytes);
         return Math.round(share * (fileBytes - freeBytes));
     }
