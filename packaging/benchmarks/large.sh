@@ -24,9 +24,8 @@ With an empty database, on 3 to 7 hosts (--hosts):
 With a database of 1024 MiB (--mib), which has a million keys at 4096 MiB:
   backup    etcd-agentctl backup now, and etcdctl snapshot save, while a client writes 100 keys per second
   check     etcd-agentctl db check, and openssl sha256
-  prefixes  etcd-agentctl prefixes, which reads the values, and etcdctl get --keys-only, which does not
-  recover   etcd-agentctl recover --settle 0, and a snapshot and a member replacement with etcdctl; then the same
-            recovery while another host has a recent backup
+  prefixes  etcd-agentctl prefixes, and etcdctl get --keys-only, while a client writes 40 keys per second
+  recover   etcd-agentctl recover --settle 0, and a member replacement with etcdctl, with and without a snapshot first
 
 Prints the medians and their ratios, the agent's memory and the size of the package, and compares them with the targets.
 The target for the peak memory applies to --mib 4096. The weekly restore rehearsal is not measured. The benchmark fails
@@ -35,7 +34,8 @@ if a command fails or the data differs, but not if it misses a performance targe
 The measured host stores its data in /var/tmp, which needs four times the size of the database. The other two store
 theirs in memory, so that they do not share its disk. The machine needs five times that size in memory.
 
---baseline compares the backup with that of another package of the same runtime, instead of with etcdctl.
+--baseline names another package of the same runtime. The backup is compared with it instead of with etcdctl, and the
+recovery with it too.
 --profile writes each command's output and a CPU profile to the directory. It requires perf, and slows the commands down.
 END
 }
@@ -112,16 +112,16 @@ variant_baseline() { variant_backup; }
 variant_save() { host_etcdctl "$subject" "$subject" snapshot save "$snapshot_file"; }
 variant_check() { ctl "$subject" db check --file "$snapshot_file"; }
 variant_sha256() { on_host "$subject" openssl sha256 "$snapshot_file"; }
-variant_prefixes() { ctl "$subject" prefixes; }
+variant_prefixes() { ctl "$subject" prefixes && ! grep -q 'not measured' "$hosts_work/variant.out"; }
 variant_keys() { host_etcdctl "$subject" "$subject" --command-timeout 10m get --prefix /large/ --keys-only >/dev/null; }
 variant_health() { repeat 20 ctl host1 health; }
 variant_endpoints() { repeat 20 host_etcdctl host1 host1 endpoint health --cluster; }
-variant_backed_up() { variant_recover && grep -q 'skipping the snapshot' "$hosts_work/variant.out"; }
 variant_recover() { ctl "$subject" recover -y --settle 0 --reason 'benchmark'; }
+variant_baseline_recover() { variant_recover; }
+variant_script() { host_etcdctl "$subject" "$donor" snapshot save "$snapshot_file" && variant_bare_script; }
 
-variant_script() {
-    host_etcdctl "$subject" "$donor" snapshot save "$snapshot_file" &&
-        on_host "$subject" systemctl stop etcd &&
+variant_bare_script() {
+    on_host "$subject" systemctl stop etcd &&
         await 60 host_etcdctl "$subject" "$donor" member remove "$(member_id "$subject")" &&
         on_host "$subject" mv "$(data_directory)"/{member,member.removed-by-script} &&
         await 60 host_etcdctl "$subject" "$donor" member add "$subject" --learner --peer-urls "https://$(host_address "$subject"):2380" &&
@@ -151,9 +151,9 @@ measure() {
     "variant_$1" >>"$hosts_work/variant.out" 2>&1 || die "$1 failed: $(tail -n 30 "$hosts_work/variant.out")"
     duration=$(seconds_since "$start_time")
     printf '%s\n' "$duration" >>"$results/results-$1"
-    printf '%-10s %8s s\n' "$1" "$duration"
+    printf '%-16s %8s s\n' "$1" "$duration"
     # Recorded every time, because a recovery can restart the agent.
-    [ "$1" = baseline ] || for_each_host agent_memory_mib VmHWM >>"$results/peak-memory"
+    [[ $1 = baseline* ]] || for_each_host agent_memory_mib VmHWM >>"$results/peak-memory"
     if [ -n "$profile_directory" ]; then
         kill "$profiler_pid"
         wait "$profiler_pid"
@@ -178,24 +178,35 @@ measure_restart() {
     measure "$1"
 }
 
-# measure_snapshot VARIANT: also records the p99 latency of concurrent writes to the subject, in milliseconds.
-measure_snapshot() {
-    delete_snapshots
+measure_snapshot() { delete_snapshots && measure_under_writes 100 "$1"; }
+measure_inspection() { measure_under_writes 40 "$1"; }
+
+# measure_under_writes RATE VARIANT: also records the CPU time of the subject's etcd in seconds, and the p99 and the
+# longest latency of the writes to it in milliseconds.
+measure_under_writes() {
+    local ticks p99 longest cpu
     prepare_cluster
-    ip netns exec "$bridge_netns" curl --silent --rate 100/s --write-out '%{stderr}%{time_total}\n' \
+    ip netns exec "$bridge_netns" curl --silent --rate "$1/s" --write-out '%{stderr}%{time_total}\n' \
         --data-binary "{\"key\":\"$(printf /latency | base64)\"}" \
         --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" --key "$ca_directory/client-key.pem" \
         --fail --fail-early "$(client_url "$subject")/v3/kv/put?[1-1000000]" >/dev/null 2>"$hosts_work/latencies" &
     writer_pid=$!
-    measure "$1"
-    kill "$writer_pid" || die "a write failed during $1"
+    ticks=$(etcd_cpu_ticks)
+    measure "$2"
+    cpu=$(awk -v ticks=$(($(etcd_cpu_ticks) - ticks)) -v rate="$(getconf CLK_TCK)" 'BEGIN { print ticks / rate }')
+    kill "$writer_pid" || die "a write failed during $2"
     wait "$writer_pid"
     writer_pid=
     # The first request includes the TLS handshake.
-    tail -n +2 "$hosts_work/latencies" | sort -n |
-        awk '{ v[NR] = $1 } END { print 1000 * v[int((NR * 99 + 99) / 100)] }' | tee -a "$results/results-$1-p99" |
-        xargs printf '  p99 write %7.1f ms\n'
+    read -r p99 longest < <(tail -n +2 "$hosts_work/latencies" | sort -n |
+        awk '{ v[NR] = $1 } END { print 1000 * v[int((NR * 99 + 99) / 100)], 1000 * v[NR] }')
+    echo "$cpu" >>"$results/results-$2-cpu"
+    echo "$p99" >>"$results/results-$2-p99"
+    echo "$longest" >>"$results/results-$2-stall"
+    printf "  etcd's CPU %.2f s, p99 write %.1f ms, longest write %.1f ms\n" "$cpu" "$p99" "$longest"
 }
+
+etcd_cpu_ticks() { on_host "$subject" cat "/proc/$(main_pid "$subject" etcd)/stat" | awk '{ print $14 + $15 }'; }
 
 # measure_package backup|baseline: installs the variant's package first, so that both start with a new process.
 measure_package() {
@@ -211,22 +222,25 @@ switch_package() {
 delete_snapshots() { on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete; }
 
 measure_recovery() {
+    if [ "$1" = baseline_recover ]; then switch_package "$baseline_package"; fi
     prepare_cluster
     # Rolling back the WAL is enough to make etcd panic, and avoids copying the database.
     roll_back "$subject" "$(data_directory)/member/wal" || die "cannot roll back the disk"
     sync --file-system "$disk"
     measure "$1"
     is_healthy_voter "$subject" || die "$subject is unhealthy"
-    [ "$1" = script ] || hashes_are_equal || die "$subject has different data"
+    [[ $1 = *script ]] || hashes_are_equal || die "$subject has different data"
     delete_old_data "$subject"
     delete_snapshots
+    if [ "$1" = baseline_recover ]; then switch_package "$agent_package"; fi
 }
 
-# alternate MEASURE FIRST SECOND: measures both variants in each round, in alternating order.
+# alternate MEASURE VARIANT…: measures all variants in each round, and reverses their order for the next.
 alternate() {
-    local round
+    local round variant variants=("${@:2}")
     for ((round = 1; round <= rounds; round++)); do
-        if [ $((round % 2)) = 1 ]; then "$1" "$2"; "$1" "$3"; else "$1" "$3"; "$1" "$2"; fi
+        for variant in "${variants[@]}"; do "$1" "$variant"; done
+        mapfile -t variants < <(printf '%s\n' "${variants[@]}" | tac)
     done
 }
 
@@ -265,12 +279,8 @@ run_large_parts() {
         alternate measure check sha256
     fi
     delete_snapshots
-    ! is_selected prefixes || alternate measure prefixes keys
-    if is_selected recover; then
-        alternate measure_recovery recover script
-        provide_recent_backup || die "cannot take a backup on $donor"
-        repeat "$rounds" measure_recovery backed_up
-    fi
+    ! is_selected prefixes || alternate measure_inspection prefixes keys
+    ! is_selected recover || alternate measure_recovery recover ${baseline_package:+baseline_recover} script bare_script
 }
 
 # A recent request file keeps the agent from requesting a rehearsal.
@@ -278,14 +288,6 @@ disable_rehearsal() {
     on_host "$1" sh -c 'rm /etc/etcd-agent/backup.d/rehearsal && cd /var/lib/etcd-agent &&
         install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal'
 }
-
-# The donor is the first host with a schedule, so it takes the backup.
-provide_recent_backup() {
-    prepare_cluster && schedule_backups "$donor" && await 1800 has_published_backup && schedule_backups "$subject"
-}
-
-schedule_backups() { on_host "$1" sh -c 'echo ETCD_AGENT_BACKUP_INTERVAL=6h >>/etc/default/etcd-agent && systemctl restart etcd-agent'; }
-has_published_backup() { sleep 1 && [ -n "$(etcdctl_on "$subject" get /etcd-agent/backup/latest 2>/dev/null)" ]; }
 
 # compare LABEL VARIANT BASELINE TARGET: prints nothing unless both were measured.
 compare() {
@@ -299,13 +301,17 @@ print_value() { printf '%-60s %6s   %s\n' "$1" "$2" "$(compare_to_target "$2" "$
 print_summary() {
     local variant
     printf '\nMedians of %s, with a database of %s MiB\n' "$rounds" "$mib"
-    for variant in backup baseline save check sha256 prefixes keys recover backed_up script health endpoints rollout loop; do
-        [ ! -e "$results/results-$variant" ] || printf '%-10s %8s s\n' "$variant" "$(median <"$results/results-$variant")"
+    for variant in backup baseline save check sha256 prefixes keys recover baseline_recover script bare_script health endpoints rollout loop; do
+        [ ! -e "$results/results-$variant" ] || printf '%-16s %8s s\n' "$variant" "$(median <"$results/results-$variant")"
     done
     compare 'time, backup now vs. etcdctl snapshot save' backup save 1.2
     compare 'time, backup now vs. the baseline package' backup baseline 1
-    compare 'time, recover vs. script' recover script 1.2
-    compare 'time, recover with a recent backup vs. script' backed_up script 0.8
+    compare 'time, prefixes vs. etcdctl get --keys-only' prefixes keys 1.5
+    compare "etcd's CPU, prefixes vs. etcdctl get --keys-only" prefixes-cpu keys-cpu 1
+    compare 'longest write, prefixes vs. etcdctl get --keys-only' prefixes-stall keys-stall 1
+    compare 'time, recover vs. the baseline package' recover baseline_recover 0.6
+    compare 'time, recover vs. script with a snapshot' recover script 0.8
+    compare 'time, recover vs. script without a snapshot' recover bare_script 1.2
     compare 'time, health vs. etcdctl endpoint health' health endpoints 1
     compare 'time, db check vs. openssl sha256' check sha256 3
     compare 'p99 write latency, backup now vs. etcdctl snapshot save' backup-p99 save-p99 1
