@@ -14,6 +14,17 @@ scenario_kubeadm_daily_work() {
         assert exits_with 0 ctl host1 defragment --cluster -y
 }
 
+# The database is too large to be read from the snapshot's stream, so the agent must find the pod's file.
+scenario_kubeadm_inspection() {
+    local i
+    for i in {1..8}; do head -c 1000000 /dev/zero | assert etcdctl_with_long_timeout host1 put /large >/dev/null || return 1; done
+    assert exits_with 0 ctl host1 prefixes && log "$output" && assert output_lacks 'not measured' || return 1
+    assert grep -qE '6.7 MiB +1  /large$' <<<"$output" || return 1
+    assert exits_with 0 ctl host1 prefixes /registry/ && log "$output" || return 1
+    assert exits_with 0 ctl host1 get /registry/namespaces/default && log "$output" || return 1
+    assert output_contains 'v1 Namespace default' && assert output_contains '--raw | auger decode'
+}
+
 scenario_kubeadm_refusals() {
     local command
     for command in restart stop start 'recover --yes' 'rebuild --yes' 'leave --yes' 'rolling-restart -y'; do

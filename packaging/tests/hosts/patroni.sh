@@ -9,6 +9,7 @@ scenario_patroni_keeps_running() {
     assert for_each_host start_patroni && assert await 180 has_two_replicas && assert start_sql_writes && assert await_sql_writes || return 1
     before=$(describe_postgres)
     log "$before"
+    assert inspect_patroni_keys || return 1
 
     assert exits_with 0 ctl host1 rolling-restart -y && assert postgres_is_undisturbed "$before" || return 1
     assert exits_with 0 ctl host1 defragment --cluster -y && assert postgres_is_undisturbed "$before" || return 1
@@ -21,6 +22,15 @@ scenario_patroni_keeps_running() {
 
     assert on_host host1 systemctl stop sql-writer && rows=$(count_sql_writes) && log "    $rows SQL writes" &&
         assert [ "$(sql "$primary_dsn" 'select count(*) from writes')" -ge "$rows" ] && assert for_each_host stop_patroni
+}
+
+# One command shows all of Patroni's keys, with their JSON as Patroni has written it.
+inspect_patroni_keys() {
+    assert exits_with 0 ctl host1 prefixes && log "$output" && assert output_contains /service/test/members/ || return 1
+    assert exits_with 1 ctl host1 get /service/test/ || return 1
+    assert run_printed host1 'etcd-agentctl get' || return 1
+    assert exits_with 0 ctl host1 get /service/test/ --prefix && log "$output" || return 1
+    assert output_contains "$(etcdctl_on host1 get /service/test/config --print-value-only)"
 }
 
 # --- Fixtures --------------------------------------------------------------------------------------

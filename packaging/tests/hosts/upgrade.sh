@@ -43,7 +43,7 @@ scenario_upgrade_through_all_versions() {
         assert upgrade_is_refused 3.6 'downgrade procedure' || return 1
     # etcd 3.7 omits the lease from a keys-only response.
     lease=$(etcdctl_with_long_timeout host1 lease grant 600 | awk '{ print $2 }')
-    assert etcdctl_with_long_timeout host1 put --lease "$lease" /leased x >/dev/null && assert exits_with 0 ctl host1 keys --keys-only /leased &&
+    assert etcdctl_with_long_timeout host1 put --lease "$lease" /leased x >/dev/null && assert exits_with 0 ctl host1 keys --keys-only --detail /leased &&
         assert output_contains ' ? ' && assert exits_with 0 ctl host1 wal summary --dir "$(data_directory)" || return 1
     client_etcdctl=$(etcd_directory 3.7)/etcdctl
     assert etcdctl_with_long_timeout host1 downgrade enable 3.6 >/dev/null && assert await 60 health_mentions host2 'A downgrade is enabled' &&
