@@ -238,12 +238,8 @@ scenario_recover_rolled_back_member() {
     assert on_host "$victim" test -s "$saved_data/snap/db" || return 1
     # With the Kubespray layout, systemd keeps restarting the failed etcd, which modifies its files.
     [ "$cluster_layout" != debian ] || [ "$(checksums "$victim" "$saved_data")" = "$old_checksums" ] || fail "$saved_data differs from the original data" || return 1
-    assert exits_with 0 on_host "$victim" env ETCDCTL_API=3 etcdctl snapshot status "$(latest_snapshot "$victim")" -w json && assert output_contains totalKey || return 1
     assert on_host "$victim" systemctl restart etcd && assert await 60 is_healthy_voter "$victim" && assert hashes_are_equal
 }
-
-# Prints the path of the agent's latest snapshot.
-latest_snapshot() { on_host "$1" find /var/lib/etcd-agent -name '*.db' -printf '%T@ %p\n' | sort -n | tail -n 1 | cut -d ' ' -f 2; }
 
 # Runs last. Removes the agent from all hosts, including one on which etcd is down.
 scenario_removal_and_purge_leave_etcd_running() {
@@ -265,7 +261,7 @@ purge_agent() {
     local leftovers backup=/var/lib/etcd-agent/backups/etcd-20261123T030000Z-r41.db.gz
     assert on_host "$1" install -D /dev/null "$backup" || return 1
     assert on_host "$1" dpkg --purge "$(package_name "$agent_runtime")" >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
-    # Other scenarios may have left backups and snapshots, too.
+    # Other scenarios may have left backups, too.
     assert on_host "$1" test -e "$backup" &&
         assert on_host "$1" find /var/lib/etcd-agent \( -name '*.db*' -o -type d -empty \) -delete || return 1
     # systemd keeps an entry for a hook's unit until the next boot.

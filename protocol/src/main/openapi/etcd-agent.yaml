@@ -1030,9 +1030,9 @@ components:
     Phase:
       description: |
         The phases of an operation, in execution order. A defragmentation runs defragment instead of rescue-timer through
-        start. clear-alarm runs check, record, compact, defragment and cleanup. snapshot, remove, add, bootstrap, move-aside,
+        start. clear-alarm runs check, record, compact, defragment and cleanup. remove, add, bootstrap, move-aside,
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
-        cleanup. leave runs remove and move-aside.
+        cleanup. leave runs remove and move-aside. Only a recovery by version 0.4.0 has the phase snapshot.
       type: string
       x-extensible-enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, stopped, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
 

@@ -11,7 +11,7 @@ public enum Phase implements WireEnum {
     /** Transfer leadership to another member. */
     MOVE_LEADER,
 
-    /** Take and verify a snapshot of a healthy member (recovery only). */
+    /** No operation enters this phase. It is in the checkpoints and the history of recoveries by version 0.4.0. */
     SNAPSHOT,
 
     /** Write the disruption record to etcd. */

@@ -468,7 +468,7 @@ public final class Agent implements AutoCloseable {
                 .map(member ->
                         new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
         return new ReplacementServices(
-                new MemberData(data, config.stateDirectory()),
+                new MemberData(data),
                 new StagingEtcd(this::readNextStart, config.member(), platform.processLauncher()),
                 new RestoredData(
                         config.member(),
@@ -483,7 +483,6 @@ public final class Agent implements AutoCloseable {
                 host.preflight(),
                 otherClusters,
                 rollbacks,
-                backups::findRecentElsewhere,
                 cluster::disruptionRecordOf);
     }
 

@@ -98,7 +98,6 @@ final class RecoverIT {
                     List.of(
                             Phase.QUEUE,
                             Phase.CHECK,
-                            Phase.SNAPSHOT,
                             Phase.RECORD,
                             Phase.STOP,
                             Phase.REMOVE,

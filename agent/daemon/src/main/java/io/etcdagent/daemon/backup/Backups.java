@@ -774,24 +774,6 @@ public final class Backups implements AutoCloseable {
                 describeErrors().orElse(null));
     }
 
-    /**
-     * Returns the latest backup of the cluster if it is within its interval, and on the host of another, healthy member.
-     * One on this host does not count, because it is needed when this host's disk is in doubt. Never blocks.
-     */
-    public Optional<LatestBackup> findRecentElsewhere(ClusterView view) {
-        return findRecentElsewhere(view(), view);
-    }
-
-    static Optional<LatestBackup> findRecentElsewhere(BackupsView backups, ClusterView cluster) {
-        Long interval = backups.intervalSeconds();
-        return Optional.ofNullable(backups.latest())
-                .filter(latest -> interval != null && latest.ageSeconds() <= interval)
-                .filter(latest -> cluster.find(MemberId.parse(latest.memberId()))
-                        .filter(member ->
-                                !cluster.localId().equals(Optional.of(member.id())) && cluster.isHealthy(member))
-                        .isPresent());
-    }
-
     private @Nullable BackupTask taskWithProgress() {
         BackupTask current = task;
         TransferProgress progress = transfer;

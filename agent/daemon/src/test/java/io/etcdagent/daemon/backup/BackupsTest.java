@@ -18,7 +18,6 @@ import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.protocol.BackupRequest;
@@ -39,10 +38,7 @@ import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
-import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 
 /**
  * Tests backup ranking and requests. m1 is the leader in all clusters. {@code BackupSimulationTest} verifies that the
@@ -191,29 +187,6 @@ class BackupsTest {
                 new AgentRegistry(cache, keys, callTimeout, Optional::empty, time),
                 keys,
                 time);
-    }
-
-    @ParameterizedTest
-    @CsvSource({
-        "2, 60, 60, true",
-        "2, 61, 60, false",
-        "2, 0, , false",
-        "1, 0, 60, false",
-        "3, 0, 60, false",
-        "9, 0, 60, false"
-    })
-    void findRecentElsewhere_onlyWithinIntervalOnHealthyPeer(
-            int member, long age, @Nullable Long interval, boolean expected) {
-        BackupsView backups = new BackupsView(
-                "/backups",
-                interval,
-                new BackupsView.LatestBackup(id(member).hex(), "m", "host", "etcd.db", age),
-                List.of(),
-                null,
-                null);
-        ClusterView cluster = ClusterFixture.withLeader(3, 2).unreachable(3).cluster();
-
-        assertEquals(expected, Backups.findRecentElsewhere(backups, cluster).isPresent());
     }
 
     @Test

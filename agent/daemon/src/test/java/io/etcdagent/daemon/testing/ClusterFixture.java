@@ -138,8 +138,7 @@ public final class ClusterFixture {
     private Duration settle = Duration.ZERO;
     private long observedAt;
     private RecoverGates.JoinSupport joinSupport = new RecoverGates.JoinSupport.Supported(Path.of("/usr/bin/etcd"));
-    private DataState data =
-            new DataState.Movable(List.of(Path.of("/data/member")), 10L << 30, 1L << 30, 9L << 30, 2L << 30);
+    private DataState data = new DataState.Movable(List.of(Path.of("/data/member")), 10L << 30, 1L << 30);
 
     private ClusterFixture(int size, MemberId leader) {
         this.leader = leader;

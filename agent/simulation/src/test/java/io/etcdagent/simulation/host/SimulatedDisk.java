@@ -27,7 +27,7 @@ public final class SimulatedDisk implements MemoryFileSystem.Listener {
 
     /** The files that an agent can change. */
     public enum Area {
-        /** The agent's state directory, with its checkpoint and its snapshots. */
+        /** The agent's state directory, with its checkpoint and its backups. */
         STATE,
         /** etcd's data directory, with the start inhibitor and the staged data. */
         DATA

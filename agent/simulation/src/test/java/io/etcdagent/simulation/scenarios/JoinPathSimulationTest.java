@@ -216,17 +216,7 @@ class JoinPathSimulationTest {
                                         .membership()
                                         .countVoters(voter -> true)
                                 >= size);
-            } else if (host == last) {
-                boolean[] verified = {false};
-                scheduler.addInvariant("a snapshot is saved before the dead member is removed", () -> {
-                    verified[0] = verified[0] || (!isMember(lastId) && hasSnapshot());
-                    return verified[0] || isMember(lastId);
-                });
             }
-        }
-
-        private boolean hasSnapshot() {
-            return host.allCopies().stream().anyMatch(copy -> copy.path().endsWith(".db"));
         }
 
         private void repeatUntilJoined() {

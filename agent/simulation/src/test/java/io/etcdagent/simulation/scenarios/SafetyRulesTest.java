@@ -409,13 +409,6 @@ class SafetyRulesTest {
                             "LocalData.read(data.walPath()).isAbsent() && data.startBlockReason().isEmpty()",
                             "false")),
             new Rule(
-                    "a snapshot is saved before the dead member is removed",
-                    Simulation.INSTALLATION,
-                    new Mutation(
-                            "operation/replace/RecoverOperation",
-                            "takeSnapshot(); writeOrReuseRecord();",
-                            "writeOrReuseRecord();")),
-            new Rule(
                     "the record is held while the members change",
                     Simulation.JOIN_PATH,
                     new Mutation(

@@ -142,16 +142,8 @@ public final class RecoverGates {
          * @param paths the directories that hold old data, if any
          * @param freeBytes the free bytes on the file system of the data directory
          * @param requiredBytes the minimum bytes for the new data, including headroom
-         * @param snapshotFreeBytes the free bytes on the file system of the snapshot
-         * @param snapshotRequiredBytes the bytes required for the snapshot
          */
-        record Movable(
-                List<Path> paths,
-                long freeBytes,
-                long requiredBytes,
-                long snapshotFreeBytes,
-                long snapshotRequiredBytes)
-                implements DataState {}
+        record Movable(List<Path> paths, long freeBytes, long requiredBytes) implements DataState {}
 
         record Immovable(String reason, String remedy) implements DataState {}
     }
@@ -378,7 +370,7 @@ public final class RecoverGates {
                                 + " can be moved aside.");
     }
 
-    /** Passes if there is room for the snapshot, and for the new data in addition to the old data. */
+    /** Passes if there is room for the new data in addition to the old data. */
     static GateResult diskSpace(DataState data) {
         NextStep checkSpace = NextStep.here("To check the free space", new Shell("df -h"));
         if (!(data instanceof DataState.Movable space)) {
@@ -387,15 +379,11 @@ public final class RecoverGates {
         }
         String evidence = "The new data needs " + FileSize.format(space.requiredBytes())
                 + " in addition to the old data (" + FileSize.format(space.freeBytes()) + " free).";
-        if (space.snapshotRequiredBytes() > 0) {
-            evidence += " The snapshot needs " + FileSize.format(space.snapshotRequiredBytes()) + " ("
-                    + FileSize.format(space.snapshotFreeBytes()) + " free).";
-        }
-        return space.freeBytes() >= space.requiredBytes() && space.snapshotFreeBytes() >= space.snapshotRequiredBytes()
+        return space.freeBytes() >= space.requiredBytes()
                 ? pass(evidence)
                 : fail(
                         evidence,
-                        "Free up disk space on this node. Previous recoveries leave old data in the data directory (*.removed-*) and snapshots in the agent's state directory.",
+                        "Free up disk space on this node. Previous recoveries leave old data in the data directory (*.removed-*).",
                         checkSpace);
     }
 }

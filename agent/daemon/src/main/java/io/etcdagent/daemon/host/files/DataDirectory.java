@@ -489,13 +489,6 @@ public final class DataDirectory {
         return Files.getFileStore(nearestExistingPath(directory)).getUsableSpace();
     }
 
-    /** Returns whether the given directory is on the same device as the data directory. */
-    public boolean isOnSameDevice(Path otherDirectory) throws IOException {
-        // The device number from stat(2) is the same for all mounts of a file system, including those in a sandbox.
-        return Files.getAttribute(nearestExistingPath(directory), "unix:dev")
-                .equals(Files.getAttribute(otherDirectory, "unix:dev"));
-    }
-
     /** Returns the path or its nearest existing ancestor. */
     private static Path nearestExistingPath(Path path) {
         Path candidate = path;

@@ -46,7 +46,7 @@ public final class FutureJoinCheck extends Operation {
         List<String> peerErrors =
                 replacement.peerCheck().checkOutbound(host.observation().cluster(), host.isEtcdDown());
         List<GateView> gates = new ArrayList<>(JoinGates.checkInAdvance(
-                host, peerErrors, replacement.memberData().check(contents.bytes(), 0)));
+                host, peerErrors, replacement.memberData().check(contents.bytes())));
         gates.addAll(RestoreGates.checkFit(
                 contents,
                 new RebuildCheck(services, replacement).describeHost(),

@@ -167,7 +167,7 @@ final class JoinGateCheck {
                         record,
                         slowChecks.permissionError(),
                         slowChecks.peerErrors(),
-                        replacement.memberData().check(maxDbSize, 0)),
+                        replacement.memberData().check(maxDbSize)),
                 Optional.of(stage).filter(GateStage::holdsLock).map(services.gates()::readLock),
                 stage.overrides()));
         gates.add(slowChecks.preflight());

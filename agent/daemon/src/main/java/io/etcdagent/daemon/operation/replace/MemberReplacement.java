@@ -176,7 +176,9 @@ abstract class MemberReplacement extends ResumableOperation {
      * @param dataMatches whether the new member's data is known to match that of another member
      * @return the result to report
      */
-    abstract OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException;
+    OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException {
+        return result;
+    }
 
     // ---- the procedure ----
 

@@ -9,15 +9,12 @@ import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RecoverGates.RecoverContext;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
-import io.etcdagent.daemon.etcd.keyspace.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -29,11 +26,8 @@ import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.daemon.operation.state.ReplacementPlan;
-import io.etcdagent.protocol.BackupsView.LatestBackup;
-import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -41,7 +35,6 @@ import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -82,12 +75,11 @@ public final class RecoverOperation extends MemberReplacement {
         stop.acquireLock();
         stop.awaitGates();
         try {
-            // The snapshot can take minutes, and a reboot would start etcd without data.
+            // Block the start before any other change, because a reboot would start etcd without data.
             blockStartIfEmpty();
         } catch (IOException e) {
             throw OperationAbortedException.failed("Cannot block etcd from starting", e);
         }
-        takeSnapshot();
         writeOrReuseRecord();
         if (!run.mustStayStopped()) {
             // If etcd was stopped deliberately, the timer must not start it if the agent crashes.
@@ -166,15 +158,13 @@ public final class RecoverOperation extends MemberReplacement {
             Assessment assessment = services.advisor().assess(input.observation());
             verdict = new DataVerdict(assessment.uniqueWrites(), DataVerdict.findDoubt(assessment));
         }
-        long maxDbSize = input.cluster().maxDbSize();
         RecoverContext context = new RecoverContext(
                 input.observation(),
                 input.lock(),
                 input.record(),
                 input.configuredMember(),
                 replacement.stagingEtcd().check(),
-                memberData.check(
-                        maxDbSize, replacement.backups().find(input.cluster()).isPresent() ? 0 : maxDbSize),
+                memberData.check(input.cluster().maxDbSize()),
                 input.spelling());
         List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
         gates.add(PreflightGate.checkReplacement(
@@ -196,43 +186,6 @@ public final class RecoverOperation extends MemberReplacement {
     }
 
     // ---- before the point of no return ----
-
-    /**
-     * Takes a snapshot of a healthy voter, preferring a follower to avoid load on the leader. A recent backup takes its
-     * place, because the cluster lacks a member for as long as the copy takes.
-     */
-    private void takeSnapshot() throws OperationAbortedException {
-        ClusterView cluster = observer.observeCluster();
-        Optional<LatestBackup> backup = replacement.backups().find(cluster);
-        if (backup.isPresent()) {
-            run.enterPhase(Phase.SNAPSHOT, "skipping the snapshot, because " + describe(backup.get()));
-            return;
-        }
-        run.enterPhase(Phase.SNAPSHOT, "taking a snapshot of a healthy member");
-        MemberObservation source = cluster.observations().stream()
-                .filter(observation -> !observation.member().learner() && cluster.isHealthy(observation.member()))
-                .min(Comparator.comparing(MemberObservation::isLeader))
-                .orElseThrow(() -> OperationAbortedException.failed("No healthy member is available for a snapshot."));
-        String label = source.member().label();
-        ProgressReporter reporter = new ProgressReporter(run);
-        try {
-            VerifiedSnapshot snapshot = memberData.takeSnapshot(
-                    services.connections().get(source.endpoint().orElseThrow()), run.id(), run.time(), progress -> {
-                        run.events().recordHeartbeat();
-                        reporter.reportIfDue(() -> "received " + progress.describe());
-                    });
-            run.events()
-                    .reportMinor("saved and verified a snapshot of " + label + " (" + FileSize.format(snapshot.bytes())
-                            + ", SHA-256 " + snapshot.sha256() + "): " + snapshot.path());
-        } catch (SnapshotException e) {
-            throw OperationAbortedException.failed("Cannot take a snapshot of " + label, e);
-        }
-    }
-
-    private static String describe(LatestBackup backup) {
-        return NextStep.sanitizeName(backup.host()) + " has a verified backup that is within its interval: "
-                + NextStep.sanitizeName(backup.file());
-    }
 
     private Optional<ReplacementContext> observeContext() {
         ClusterView cluster = observer.observeCluster();
@@ -322,19 +275,6 @@ public final class RecoverOperation extends MemberReplacement {
                 + plan().removed().map(id -> "member " + id.hex()).orElse("a previously removed member");
     }
 
-    @Override
-    OperationResult beforeCleanup(OperationResult result, boolean dataMatches) {
-        return result.withDetail(describeSnapshot());
-    }
-
-    /** Says where the snapshot is, if any. A missing one was skipped, as the events say, or has been deleted since. */
-    private String describeSnapshot() {
-        return memberData
-                .findSnapshot(run.id())
-                .map(file -> "A snapshot was saved before the recovery: " + file)
-                .orElse("This host has no snapshot from before the recovery.");
-    }
-
     // ---- resuming ----
 
     /**
@@ -386,8 +326,7 @@ public final class RecoverOperation extends MemberReplacement {
             memberData.completeInstallation(run.checkpoint());
             // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
             return Optional.of(
-                    new PendingWork.MemberUnhealthy(Notice.of("Recovery " + run.id() + " is waiting for a quorum.")
-                            .withDetail(describeSnapshot())));
+                    new PendingWork.MemberUnhealthy(Notice.of("Recovery " + run.id() + " is waiting for a quorum.")));
         }
         return checkSuspension(cluster);
     }

@@ -8,8 +8,6 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.RebuildParticipant;
-import io.etcdagent.protocol.BackupsView.LatestBackup;
-import java.util.Optional;
 import java.util.function.Function;
 
 /**
@@ -28,11 +26,4 @@ public record ReplacementServices(
         Preflight preflight,
         OtherClusterDetector otherClusters,
         RollbackDetector rollbacks,
-        RecentBackups backups,
-        Function<ClusterView, DisruptionRecord> recordOf) {
-
-    /** Finds a backup that makes the precautionary snapshot of a recovery unnecessary. Must not block. */
-    public interface RecentBackups {
-        Optional<LatestBackup> find(ClusterView cluster);
-    }
-}
+        Function<ClusterView, DisruptionRecord> recordOf) {}

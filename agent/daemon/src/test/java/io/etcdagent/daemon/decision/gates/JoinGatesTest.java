@@ -165,7 +165,7 @@ final class JoinGatesTest {
                 new RecordState.None(),
                 Optional.empty(),
                 List.of(),
-                new DataState.Movable(List.of(), 2, 1, 0, 0));
+                new DataState.Movable(List.of(), 2, 1));
         assertEquals(
                 Stream.of(expected).map(GateId::wireName).toList(),
                 Gate.failed(JoinGates.check(context, Optional.empty(), Set.of())).stream()

@@ -63,8 +63,8 @@ class RecoverGatesTest extends AbstractGatesTest {
         return Optional.of(configured("m1", lastKnownId, peerUrl(url)));
     }
 
-    private static DataState movableData(long free, long required, long snapshotFree, long snapshotRequired) {
-        return new DataState.Movable(List.of(Path.of("/data/member")), free, required, snapshotFree, snapshotRequired);
+    private static DataState movableData(long free, long required) {
+        return new DataState.Movable(List.of(Path.of("/data/member")), free, required);
     }
 
     /**
@@ -218,15 +218,8 @@ class RecoverGatesTest extends AbstractGatesTest {
                         "etcd-binary"),
                 failing(localDown().joinSupport(new JoinSupport.SettingsChanged()), "settings changed", "etcd-binary"),
                 failing(localDown().data(MOUNT_POINT), "data directory not movable", "data-directory disk-space"),
-                passing(localDown().data(movableData(GIB, GIB, GIB, GIB)), "exactly enough space"),
-                failing(
-                        localDown().data(movableData(GIB - 1, GIB, GIB, GIB)),
-                        "one byte short for the data",
-                        "disk-space"),
-                failing(
-                        localDown().data(movableData(GIB, GIB, GIB - 1, GIB)),
-                        "one byte short for the snapshot",
-                        "disk-space"));
+                passing(localDown().data(movableData(GIB, GIB)), "exactly enough space"),
+                failing(localDown().data(movableData(GIB - 1, GIB)), "one byte short for the data", "disk-space"));
     }
 
     @Override
@@ -345,9 +338,9 @@ class RecoverGatesTest extends AbstractGatesTest {
                 "peer.pem is not readable",
                 "etcdctl member remove " + id(1).hex());
         assertMessages(
-                localDown().data(movableData(100L << 20, GIB, 9 * GIB, 2 * GIB)),
+                localDown().data(movableData(100L << 20, GIB)),
                 GateId.DISK_SPACE,
-                "The new data needs 1.0 GiB in addition to the old data (100.0 MiB free). The snapshot needs 2.0 GiB (9.0 GiB free).",
+                "The new data needs 1.0 GiB in addition to the old data (100.0 MiB free).",
                 "*.removed-*");
     }
 }

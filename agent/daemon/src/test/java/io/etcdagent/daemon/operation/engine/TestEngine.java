@@ -174,7 +174,7 @@ public final class TestEngine {
                 members -> {},
                 members -> observer.observeCluster(),
                 time);
-        MemberData memberData = new MemberData(dataDirectory, Path.of("/nonexistent"));
+        MemberData memberData = new MemberData(dataDirectory);
         RestoredData restoredData = new RestoredData(
                 Optional.empty(), Path.of("/nonexistent"), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
         StorageLimits storage = new StorageLimits(
@@ -203,7 +203,6 @@ public final class TestEngine {
                         cluster -> localEtcd.runPreflight(),
                         otherClusters,
                         rollbacks,
-                        cluster -> Optional.empty(),
                         cluster -> coordination.record()),
                 storage);
     }

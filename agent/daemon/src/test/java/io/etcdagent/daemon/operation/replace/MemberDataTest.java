@@ -4,22 +4,15 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import io.etcdagent.daemon.decision.gates.RecoverGates.DataState;
-import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
 import io.etcdagent.daemon.host.files.DataDirectory;
-import io.etcdagent.daemon.host.time.SystemTime;
-import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Commands;
-import io.etcdagent.testkit.FileTree;
 import java.io.IOException;
-import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -31,40 +24,24 @@ class MemberDataTest {
     Path directory;
 
     @Test
-    void check_sameFileSystem_requiresSpaceForDataAndSnapshot() throws IOException {
+    void check_requiresSpaceForDataWithHeadroom() throws IOException {
         createMemberFiles();
 
-        DataState.Movable movable = assertMovable(memberData().check(400 * MIB, 400 * MIB));
-
-        assertEquals((400 + 100 + 256 + 400) * MIB, movable.requiredBytes());
-        assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
-        assertTrue(movable.freeBytes() > 0);
-        assertTrue(movable.snapshotFreeBytes() > 0);
-        // The exact free space is not asserted, because other processes share the file system.
-        assertTrue(dataDirectory().isOnSameDevice(directory));
-    }
-
-    @Test
-    void check_separateFileSystems_requiresSpaceOnEach() throws IOException {
-        Path tmpfs = Path.of("/dev/shm");
-        assumeTrue(Files.isDirectory(tmpfs) && device(tmpfs) != device(directory), "requires two file systems");
-        createMemberFiles();
-
-        DataState.Movable movable =
-                assertMovable(new MemberData(Optional.of(dataDirectory()), tmpfs).check(400 * MIB, 400 * MIB));
+        DataState.Movable movable = assertMovable(memberData().check(400 * MIB));
 
         assertEquals((400 + 100 + 256) * MIB, movable.requiredBytes());
-        assertEquals((400 + 16) * MIB, movable.snapshotRequiredBytes());
+        // The exact free space is not asserted, because other processes share the file system.
+        assertTrue(movable.freeBytes() > 0);
     }
 
     @Test
     void check_listsExistingData() throws IOException {
-        assertEquals(List.of(), assertMovable(memberData().check(0, 0)).paths());
+        assertEquals(List.of(), assertMovable(memberData().check(0)).paths());
         createMemberFiles();
 
         assertEquals(
                 List.of(dataPath().resolve("member")),
-                assertMovable(memberData().check(0, 0)).paths());
+                assertMovable(memberData().check(0)).paths());
     }
 
     @Test
@@ -72,17 +49,13 @@ class MemberDataTest {
         Files.createDirectories(dataPath());
         Files.createSymbolicLink(dataPath().resolve("member"), directory);
 
-        assertInstanceOf(DataState.Immovable.class, memberData().check(0, 0));
+        assertInstanceOf(DataState.Immovable.class, memberData().check(0));
     }
 
     @Test
-    void check_unknownSpaceOrDirectory_isImmovable() throws IOException {
-        MemberData missingStateDirectory = new MemberData(Optional.of(dataDirectory()), directory.resolve("none"));
-        DataState.Immovable unreadable = assertInstanceOf(DataState.Immovable.class, missingStateDirectory.check(0, 0));
-        assertTrue(unreadable.reason().contains("cannot determine the free disk space"), unreadable.reason());
-
-        MemberData withoutDataDirectory = new MemberData(Optional.empty(), directory);
-        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, withoutDataDirectory.check(0, 0));
+    void check_unknownDirectory_isImmovable() {
+        MemberData withoutDataDirectory = new MemberData(Optional.empty());
+        DataState.Immovable immovable = assertInstanceOf(DataState.Immovable.class, withoutDataDirectory.check(0));
         assertTrue(immovable.remedy().contains("etcd-agent --check-config"), immovable.remedy());
         assertThrows(IOException.class, withoutDataDirectory::directory);
         assertEquals(0, withoutDataDirectory.sizeBytes());
@@ -121,28 +94,8 @@ class MemberDataTest {
         assertEquals("<" + String.join("><", names) + ">", Commands.run(List.of("sh", "-c", printCommand)));
     }
 
-    /** Partial snapshots can be as large as the database and would otherwise never be deleted. */
-    @Test
-    void takeSnapshot_deletesOnlyPartialSnapshots() throws Exception {
-        Path snapshots = Files.createDirectory(directory.resolve("snapshots"));
-        Files.writeString(snapshots.resolve("previous.db"), "complete");
-        Files.writeString(snapshots.resolve("crashed.db.part"), "partial");
-        try (TestConnections connections = TestConnections.plain()) {
-            assertThrows(
-                    SnapshotException.class,
-                    () -> memberData()
-                            .takeSnapshot(
-                                    connections.get(URI.create("http://127.0.0.1:1")),
-                                    "current",
-                                    new SystemTime(),
-                                    progress -> {}));
-        }
-
-        assertEquals(Set.of("previous.db"), FileTree.of(snapshots).names());
-    }
-
     private MemberData memberData() {
-        return new MemberData(Optional.of(dataDirectory()), directory);
+        return new MemberData(Optional.of(dataDirectory()));
     }
 
     private DataDirectory dataDirectory() {
@@ -161,9 +114,5 @@ class MemberDataTest {
 
     private static DataState.Movable assertMovable(DataState state) {
         return assertInstanceOf(DataState.Movable.class, state);
-    }
-
-    private static long device(Path path) throws IOException {
-        return (Long) Files.getAttribute(path, "unix:dev");
     }
 }
