@@ -38,9 +38,9 @@ scenario_incident_certificate_not_renewed() {
         assert reissue_certificate host3 3 && alerts_fire EtcdCertificateExpiryImminent && assert reissue_certificate host3 30 && ends_incident
 }
 
-# The agent's clock jumps ahead, so that the only backup is an hour old.
+# The agent's clock jumps ahead, so that the only backup is an hour old. It first waits for up to three turns of 50 s.
 scenario_incident_backups_fail() {
-    assert restart_agent_with host3 Environment=ETCD_AGENT_BACKUP_INTERVAL=10m && assert await 60 has_keys host1 /etcd-agent/backup/latest 1 &&
+    assert restart_agent_with host3 Environment=ETCD_AGENT_BACKUP_INTERVAL=10m && assert await 210 has_keys host1 /etcd-agent/backup/latest 1 &&
         assert on_host host3 touch /run/clock-jump &&
         assert cc -shared -fPIC -O2 -o "$(host_root host3)/usr/local/lib/clock_jump.so" "$lib_directory/clock_jump.c" &&
         assert restart_agent_with host3 Environment=LD_PRELOAD=/usr/local/lib/clock_jump.so \

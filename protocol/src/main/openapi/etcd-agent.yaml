@@ -1601,7 +1601,7 @@ components:
         error: { type: string, description: "The error that prevents this node from creating or exporting backups, if any." }
 
     LatestBackup:
-      description: The latest valid backup of the cluster, which may be on another host.
+      description: The latest valid backup of the cluster, which may be on another host. memberId and memberName are empty if they are unknown.
       type: object
       required: [memberId, memberName, host, file, ageSeconds]
       properties:

@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  * The response to {@code GET /v1/backups}.
  *
  * @param intervalSeconds the backup interval, or null if no backups are scheduled
- * @param latest the latest backup of the cluster, or null if none is recorded
+ * @param latest the newer of the backup that is recorded in etcd and this node's newest, or null if there is neither
  * @param backups the backups on this node, latest first
  * @param task the most recently requested task since the agent started
  * @param error the error that prevents this node from creating or exporting backups, if any
@@ -22,7 +22,7 @@ public record BackupsView(
         @Nullable BackupTask task,
         @Nullable String error) {
 
-    /** The latest valid backup of the cluster, which may be on another host. */
+    /** The latest valid backup of the cluster, which may be on another host. Its member is empty if it is unknown. */
     @Json
     public record LatestBackup(String memberId, String memberName, String host, String file, long ageSeconds) {}
 

@@ -456,7 +456,7 @@ public final class Agent implements AutoCloseable {
                 identity::node,
                 cluster.coordinationClient(),
                 cluster.sharedState(),
-                registry,
+                hostName,
                 keys,
                 time);
     }

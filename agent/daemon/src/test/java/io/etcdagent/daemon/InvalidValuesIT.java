@@ -123,7 +123,6 @@ final class InvalidValuesIT {
                 argumentSet("acceptance", "high-water/accepted", "{\"version\":1}"),
                 argumentSet("disk space", "disk-space/a1", "{\"version\":1,\"freeBytes\":-1}"),
                 argumentSet("rebuild", "rebuild", "{\"version\":1,\"clusterId\":\"?\",\"revision\":1,\"index\":1}"),
-                argumentSet("backup claim", "backup/claim", "[]"),
                 argumentSet("backup duration", "backup/latest", """
                         {"version":1,"memberId":"a1","memberName":"m1","host":"h1","file":"f",\
                         "startedAt":"2026-11-23T12:00:00Z","durationMillis":-3000000000000}"""),

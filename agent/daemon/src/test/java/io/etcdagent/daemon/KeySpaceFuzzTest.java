@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.code_intelligence.jazzer.junit.FuzzTest;
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.backup.Backups.BackupClaim;
 import io.etcdagent.daemon.backup.Backups.LatestBackupRecord;
 import io.etcdagent.daemon.config.KeySpace;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
@@ -98,7 +97,6 @@ final class KeySpaceFuzzTest {
                         List.of("ETCD_NAME"),
                         List.of(new FindingExchange.Entry("changed", List.of(), 0, "", "none", List.of("unit:"))))),
         LATEST_BACKUP(KEYS.latestBackup(), new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
-        BACKUP_CLAIM(KEYS.backupClaim(), new BackupClaim("a1", NOW)),
         REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, "c0"));
 
         private final String key;

@@ -4,6 +4,7 @@ import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.backup.BackupFiles.Backup;
+import io.etcdagent.daemon.backup.BackupSchedule.Situation;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
@@ -11,7 +12,6 @@ import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.Transaction;
-import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
@@ -20,7 +20,6 @@ import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.MemberFinder;
 import io.etcdagent.daemon.etcd.keyspace.SnapshotException;
 import io.etcdagent.daemon.etcd.model.KeyValue;
-import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
@@ -61,7 +60,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.OptionalLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -70,13 +68,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Creates one backup of the cluster per interval. One agent is elected to back up its local member.
+ * Creates backups on request, and when {@link BackupSchedule} says that it is this host's turn.
  *
- * <p>The agents coordinate through two etcd keys. The first describes the latest backup, whose age each agent measures
- * with its own monotonic clock. The second is the claim. When a backup is due, an agent creates the claim in a
- * transaction that succeeds only if no claim exists and the latest backup is unchanged. The claim is attached to the
- * agent's registry lease, so another agent takes over if the holder dies. Losing the claim causes one extra backup,
- * which is harmless.
+ * <p>The agents share one etcd key, which describes the latest backup. Each agent measures its age with its own
+ * monotonic clock. Nothing excludes two backups at once: the worst outcome is an extra backup.
  */
 public final class Backups implements AutoCloseable {
 
@@ -100,10 +95,6 @@ public final class Backups implements AutoCloseable {
     public record LatestBackupRecord(
             String memberId, String memberName, String host, String file, String startedAt, long durationMillis) {}
 
-    /** The claim on the next backup. The timestamp distinguishes successive claims by the same member. */
-    @Json
-    public record BackupClaim(String memberId, String since) {}
-
     public static final ValueFormat<LatestBackupRecord> LATEST_FORMAT =
             ValueFormat.lenient(LatestBackupRecord.class, (latest, name) -> {
                 require("memberId", FieldRules.isHexId(latest.memberId()));
@@ -113,9 +104,6 @@ public final class Backups implements AutoCloseable {
                 require("startedAt", isTimestamp(latest.startedAt()));
                 require("durationMillis", latest.durationMillis() >= 0);
             });
-
-    public static final ValueFormat<BackupClaim> CLAIM_FORMAT = ValueFormat.lenient(
-            BackupClaim.class, (claim, name) -> require("memberId", FieldRules.isHexId(claim.memberId())));
 
     private static final Logger log = LoggerFactory.getLogger(Backups.class);
 
@@ -128,26 +116,17 @@ public final class Backups implements AutoCloseable {
     /** An upper bound on the time between two reads of the latest backup while the cluster has a quorum. */
     private static final Duration MAX_READ_INTERVAL = SCAN_INTERVAL.plusSeconds(15);
 
-    /** The delay before claiming a backup. Multiplied by the member's {@linkplain #rank rank}. */
-    private static final Duration RANK_DELAY = Duration.ofSeconds(5);
-
     /** The delay before retrying a failed backup, during which another agent can take over. */
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
-    /**
-     * An upper bound on the time to take and verify a snapshot. An agent that holds a claim for longer is presumably
-     * blocked on a hung disk.
-     */
-    private static final Duration MAX_CLAIM_AGE = Duration.ofHours(3);
+    /** An upper bound on the time to take and verify a snapshot. After that, the disk is presumably hung. */
+    private static final Duration MAX_BACKUP_DURATION = Duration.ofHours(3);
 
     /** Caps the backup age derived from etcd, so that it does not overflow when converted to nanoseconds. */
     private static final Duration MAX_AGE = Duration.ofDays(10 * 365);
 
     /** The number of followers that alternate in creating backups. See {@link #rank}. */
     private static final int ALTERNATING_MEMBERS = 2;
-
-    /** The number of intervals without a local backup after which a follower ignores the backup keys in etcd. */
-    private static final int MAX_MISSED_INTERVALS = 4;
 
     /**
      * The latest backup as last read from etcd.
@@ -157,6 +136,9 @@ public final class Backups implements AutoCloseable {
      */
     private record CachedBackup(Optional<LatestBackupRecord> latest, long modRevision, long startNanos) {}
 
+    /** A backup with its start on this agent's monotonic clock. */
+    private record TimedBackup(LatestBackupRecord description, long startNanos) {}
+
     private final BackupConfig config;
     private final BackupFiles files;
     private final BackupHooks hooks;
@@ -165,12 +147,15 @@ public final class Backups implements AutoCloseable {
     private final Supplier<Optional<LocalNode>> node;
     private final EtcdFailover etcd;
     private final SharedState cache;
-    private final AgentRegistry registry;
+    private final String host;
     private final Keys keys;
     private final Time time;
     private final Loop loop;
 
     private volatile CachedBackup cachedBackup;
+
+    /** The newest intact backup on this host. It is newer than the recorded one if etcd has refused the record. */
+    private volatile @Nullable TimedBackup ownBackup;
 
     /** The result of the last directory scan, so that requests never block on a hung disk. */
     private volatile List<Backup> backups = List.of();
@@ -186,9 +171,6 @@ public final class Backups implements AutoCloseable {
     /** A warning that the latest backup has a lower revision than the one of this name. */
     private record RevisionDrop(String message, String higherBackup) {}
 
-    /** The warning that this node forced a backup after too many missed intervals. Cleared by its next regular one. */
-    private volatile @Nullable String scheduleWarning;
-
     /** The latest on-demand backup or verification. While it is running, only the loop thread modifies this field. */
     private volatile @Nullable BackupTask task;
 
@@ -201,17 +183,9 @@ public final class Backups implements AutoCloseable {
 
     // Used only by the loop thread.
     private Deadline nextAttempt;
-
-    /** The time at which a backup became due and unclaimed. The rank delay is measured from this time. */
-    private OptionalLong unclaimedSinceNanos = OptionalLong.empty();
-
-    /** The time that this node has spent in the backup rotation since its last backup. */
-    private Duration timeWithoutBackup = Duration.ZERO;
-
+    private BackupSchedule schedule = BackupSchedule.INITIAL;
     private long lastPollNanos;
     private long lastReadNanos;
-    private long claimRevision;
-    private Deadline claimExpiry;
 
     /** Creates an instance that is idle until {@link #start}. */
     public Backups(
@@ -223,7 +197,7 @@ public final class Backups implements AutoCloseable {
             Supplier<Optional<LocalNode>> node,
             EtcdFailover etcd,
             SharedState cache,
-            AgentRegistry registry,
+            String host,
             Keys keys,
             Time time) {
         this.config = config;
@@ -234,15 +208,14 @@ public final class Backups implements AutoCloseable {
         this.node = node;
         this.etcd = etcd;
         this.cache = cache;
-        this.registry = registry;
+        this.host = host;
         this.keys = keys;
         this.time = time;
         this.cachedBackup = new CachedBackup(Optional.empty(), -1, time.nanos());
         this.lastPollNanos = time.nanos();
         this.nextAttempt = time.after(Duration.ZERO);
-        this.claimExpiry = time.after(MAX_CLAIM_AGE);
         this.loop = new Loop("backup", this::poll, time);
-        cache.addListener(keys.backups(), loop::wake);
+        cache.addListener(keys.latestBackup(), loop::wake);
     }
 
     public void start() {
@@ -263,14 +236,28 @@ public final class Backups implements AutoCloseable {
             // Only this thread creates backups, so any temporary file is left over from a failure.
             files.deleteTempFiles();
             backups = files.list();
+            updateOwnBackup();
         } catch (IOException e) {
             log.debug("Cannot list the backups in {}: {}", files.directory(), e.toString());
         }
     }
 
+    /** Falls back on the newest file if this agent has taken no backup yet, or if that backup is gone or corrupt. */
+    private void updateOwnBackup() {
+        List<Backup> intact = backups.stream().filter(backup -> !backup.corrupt()).toList();
+        TimedBackup own = ownBackup;
+        if (intact.isEmpty()) {
+            ownBackup = null;
+        } else if (own == null || intact.stream().map(Backup::name).noneMatch(own.description().file()::equals)) {
+            // A file's name does not say which member it came from.
+            LatestBackupRecord newest = describe(intact.get(0), "", "", Duration.ZERO);
+            ownBackup = new TimedBackup(newest, startNanos(ageByWallClock(newest)));
+        }
+    }
+
     // ---- scheduling ----
 
-    /** Creates a backup if one is due and this agent wins the claim. Returns the delay until the next call. */
+    /** Creates a backup if it is this host's turn. Returns the delay until the next call. */
     private Duration runSchedule(Duration interval) {
         // Checked on every poll, so that a problem is reported before a backup is due.
         String currentBlocker = findBlocker().orElse(null);
@@ -278,73 +265,33 @@ public final class Backups implements AutoCloseable {
             log.warn("Backups are blocked on this node: {}", currentBlocker);
         }
         blocker = currentBlocker;
-        if (hasMissedIntervals(interval) && nextAttempt.isExpired()) {
-            forceBackup(interval);
-            return POLL_INTERVAL;
-        }
-        Optional<KeyValue> claim;
         try {
             updateCache(cache.get(keys.latestBackup(), CALL_TIMEOUT));
-            claim = cache.get(keys.backupClaim(), CALL_TIMEOUT);
         } catch (EtcdException e) {
-            // Without a quorum, the backup cannot be claimed.
-            return POLL_INTERVAL;
+            // The last known record still applies. Without a quorum, no member is a candidate.
+            log.debug("Cannot read the latest backup: {}", e.getMessage());
         }
-        Duration remaining = interval.minus(age());
-        boolean due = cachedBackup.latest().isEmpty() || remaining.compareTo(Duration.ZERO) <= 0;
-        if (!due || claim.isPresent()) {
-            unclaimedSinceNanos = OptionalLong.empty();
-        }
-        if (!due) {
-            return remaining;
-        }
-        if (claim.isPresent()) {
-            if (isStale(claim.get())) {
-                release(claim.get());
-            }
-            return POLL_INTERVAL;
-        }
-        OptionalInt rank = rank(cluster.get(), cachedBackup.latest().map(LatestBackupRecord::memberId));
-        if (rank.isEmpty() || currentBlocker != null) {
-            return POLL_INTERVAL;
-        }
-        unclaimedSinceNanos = OptionalLong.of(unclaimedSinceNanos.orElse(time.nanos()));
-        Duration delay = Collections.max(List.of(
-                RANK_DELAY.multipliedBy(rank.getAsInt()).minusNanos(time.nanos() - unclaimedSinceNanos.getAsLong()),
-                nextAttempt.remaining()));
-        if (delay.compareTo(Duration.ZERO) > 0) {
-            return delay;
-        }
-        claimAndBackUp(interval);
-        return POLL_INTERVAL;
-    }
-
-    /**
-     * Returns whether this node has missed too many backup intervals. The result does not depend on the backup keys, so
-     * forged keys cannot prevent backups.
-     */
-    private boolean hasMissedIntervals(Duration interval) {
+        Situation situation = observe(interval);
         long nowNanos = time.nanos();
-        long elapsedNanos = nowNanos - lastPollNanos;
+        schedule = schedule.advance(Duration.ofNanos(nowNanos - lastPollNanos), situation);
         lastPollNanos = nowNanos;
-        int rank = preferredRank(cluster.get()).orElse(ALTERNATING_MEMBERS);
-        if (rank >= ALTERNATING_MEMBERS || blocker != null) {
-            scheduleWarning = null;
-            return false;
+        if (schedule.isLocalTurn(situation) && nextAttempt.isExpired()) {
+            tryBackUp(interval);
         }
-        timeWithoutBackup = timeWithoutBackup.plusNanos(elapsedNanos);
-        // Adding the rank keeps the followers from creating their backups at the same time.
-        return timeWithoutBackup.compareTo(interval.multipliedBy((long) MAX_MISSED_INTERVALS + rank)) > 0;
+        return situation.timeUntilDue().isZero() ? POLL_INTERVAL : situation.timeUntilDue();
     }
 
-    private void forceBackup(Duration interval) {
-        String warning = "This node was skipped for " + MAX_MISSED_INTERVALS + " intervals and now creates backups"
-                + " regardless of the rotation. If no on-demand backups were taken in that time, the keys under "
-                + keys.backups()
-                + " are forged.";
-        log.warn("{}", warning);
-        tryBackUp(interval);
-        scheduleWarning = warning;
+    private Situation observe(Duration interval) {
+        ClusterView view = cluster.get();
+        Optional<LatestBackupRecord> recorded = cachedBackup.latest();
+        boolean able = blocker == null && node.get().isPresent();
+        return new Situation(
+                interval,
+                recordedBackup().map(this::ageOf),
+                Duration.ofMillis(recorded.map(LatestBackupRecord::durationMillis).orElse(0L)),
+                Optional.ofNullable(ownBackup).map(this::ageOf),
+                able ? rank(view, recorded.map(LatestBackupRecord::memberId)) : OptionalInt.empty(),
+                able ? rotationRank(view) : OptionalInt.empty());
     }
 
     /**
@@ -358,15 +305,14 @@ public final class Backups implements AutoCloseable {
         return localPosition(cluster, candidates(cluster, lastMemberId).stream());
     }
 
-    /**
-     * Returns the rank of the local member among the highest-priority candidates, or empty if it is not one of them.
-     */
-    private static OptionalInt preferredRank(ClusterView cluster) {
+    /** Returns the rank of the local member among the few that normally alternate, or empty if it is not one of them. */
+    private static OptionalInt rotationRank(ClusterView cluster) {
         List<MemberObservation> candidates = candidates(cluster, Optional.empty());
         return localPosition(
                 cluster,
                 candidates.stream()
-                        .filter(candidate -> priority(cluster, candidate) == priority(cluster, candidates.get(0))));
+                        .filter(candidate -> priority(cluster, candidate) == priority(cluster, candidates.get(0)))
+                        .limit(ALTERNATING_MEMBERS));
     }
 
     private static List<MemberObservation> candidates(ClusterView cluster, Optional<String> lastMemberId) {
@@ -423,10 +369,7 @@ public final class Backups implements AutoCloseable {
             return;
         }
         Duration age = firstRead ? ageByWallClock(latest.get()) : ageOfNewRecord(latest.get(), sinceLastRead);
-        cachedBackup = new CachedBackup(
-                latest,
-                revision,
-                time.nanos() - Collections.min(List.of(age, MAX_AGE)).toNanos());
+        cachedBackup = new CachedBackup(latest, revision, startNanos(age));
         lastError = null;
     }
 
@@ -462,31 +405,29 @@ public final class Backups implements AutoCloseable {
         }
     }
 
+    private long startNanos(Duration age) {
+        return time.nanos() - Collections.min(List.of(age, MAX_AGE)).toNanos();
+    }
+
+    private Duration ageOf(TimedBackup backup) {
+        return Duration.ofNanos(time.nanos() - backup.startNanos());
+    }
+
+    private Optional<TimedBackup> recordedBackup() {
+        CachedBackup cached = cachedBackup;
+        return cached.latest().map(latest -> new TimedBackup(latest, cached.startNanos()));
+    }
+
+    /** Returns the newer of the recorded backup and this host's own. */
+    private Optional<TimedBackup> latestBackup() {
+        return Stream.concat(recordedBackup().stream(), Stream.ofNullable(ownBackup))
+                .min(Comparator.comparing(this::ageOf));
+    }
+
+    /** Returns the age of the latest backup. While none is recorded, it is at most the time since that was detected. */
     private Duration age() {
-        return Duration.ofNanos(time.nanos() - cachedBackup.startNanos());
-    }
-
-    /** Returns whether the claim is invalid, has expired or was left over from a previous attempt by this node. */
-    private boolean isStale(KeyValue claim) {
-        if (claim.createRevision() != claimRevision) {
-            claimRevision = claim.createRevision();
-            claimExpiry = time.after(MAX_CLAIM_AGE);
-        }
-        Optional<String> holder = CLAIM_FORMAT.tryRead(claim).map(BackupClaim::memberId);
-        return holder.isEmpty()
-                || claimExpiry.isExpired()
-                || holder.equals(node.get().map(localNode -> localNode.member().hex()));
-    }
-
-    private void claimAndBackUp(Duration interval) {
-        Optional<KeyValue> claim = tryClaim();
-        if (claim.isPresent()) {
-            try {
-                tryBackUp(interval);
-            } finally {
-                release(claim.get());
-            }
-        }
+        Duration recordAge = Duration.ofNanos(time.nanos() - cachedBackup.startNanos());
+        return Collections.min(List.of(recordAge, latestBackup().map(this::ageOf).orElse(recordAge)));
     }
 
     private void tryBackUp(Duration interval) {
@@ -496,42 +437,6 @@ public final class Backups implements AutoCloseable {
             log.warn("Scheduled backup failed: {}", e.getMessage());
             lastError = "The last backup failed: " + e.getMessage();
             nextAttempt = time.after(Collections.min(List.of(interval, RETRY_DELAY)));
-        }
-    }
-
-    private Optional<KeyValue> tryClaim() {
-        Optional<LocalNode> localNode = node.get();
-        Optional<LeaseId> lease = registry.lease();
-        if (localNode.isEmpty() || lease.isEmpty()) {
-            return Optional.empty();
-        }
-        String value = VersionedJson.write(
-                new BackupClaim(localNode.get().member().hex(), time.now().toString()));
-        try {
-            etcd.commit(
-                    Transaction.begin()
-                            .ifAbsent(keys.backupClaim())
-                            .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
-                            .put(keys.backupClaim(), value, lease.get()),
-                    CALL_TIMEOUT);
-            // Read the key regardless of the result. If the call was retried, the first attempt may have created it.
-            return etcd.get(keys.backupClaim(), CALL_TIMEOUT)
-                    .filter(claim -> claim.value().equals(value));
-        } catch (EtcdException e) {
-            log.debug("Cannot claim the backup: {}", e.getMessage());
-            return Optional.empty();
-        }
-    }
-
-    private void release(KeyValue claim) {
-        try {
-            etcd.commit(
-                    Transaction.begin()
-                            .ifCreatedAt(claim.key(), claim.createRevision())
-                            .delete(claim.key()),
-                    CALL_TIMEOUT);
-        } catch (EtcdException e) {
-            log.debug("Cannot release the backup claim yet: {}", e.getMessage());
         }
     }
 
@@ -580,14 +485,14 @@ public final class Backups implements AutoCloseable {
         log.info(
                 "Created backup {} ({}) in {} s", backup.file(), FileSize.format(backup.bytes()), duration.toSeconds());
         lastError = null;
-        scheduleWarning = null;
-        timeWithoutBackup = Duration.ZERO;
-        lastPollNanos = time.nanos();
+        LatestBackupRecord description = describe(backup, localNode.member().hex(), localNode.memberName(), duration);
+        ownBackup = new TimedBackup(description, startNanos);
+        schedule = schedule.afterBackup();
         revisionDrop =
                 findRevisionDrop(backup, files.findHigherRevisions(backup)).orElse(null);
         revisionWarning().ifPresent(warning -> log.warn("{}", warning));
         hooks.scheduleAll();
-        publish(localNode, backup, duration);
+        publish(description);
         return backup;
     }
 
@@ -606,15 +511,13 @@ public final class Backups implements AutoCloseable {
                         highest.name()));
     }
 
+    private LatestBackupRecord describe(Backup backup, String memberId, String memberName, Duration duration) {
+        return new LatestBackupRecord(
+                memberId, memberName, host, backup.name(), backup.startedAt().toString(), duration.toMillis());
+    }
+
     /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */
-    private void publish(LocalNode localNode, Backup backup, Duration duration) {
-        LatestBackupRecord latest = new LatestBackupRecord(
-                localNode.member().hex(),
-                localNode.memberName(),
-                localNode.host(),
-                backup.name(),
-                backup.startedAt().toString(),
-                duration.toMillis());
+    private void publish(LatestBackupRecord latest) {
         try {
             etcd.commit(
                     Transaction.begin()
@@ -683,7 +586,7 @@ public final class Backups implements AutoCloseable {
         }
     }
 
-    /** Creates an on-demand backup. No claim is required, so this also works after a loss of quorum. */
+    /** Creates an on-demand backup. This also works after a loss of quorum. */
     private String backUpNow() throws SnapshotException {
         Optional<String> reason = findBlocker();
         if (reason.isPresent()) {
@@ -751,17 +654,10 @@ public final class Backups implements AutoCloseable {
 
     /** Returns the backups on this node and the latest backup of the cluster, both from cached state. */
     public BackupsView view() {
-        Optional<LatestBackupRecord> latest = cachedBackup.latest();
         return new BackupsView(
                 files.directory().toString(),
                 config.interval().map(Duration::toSeconds).orElse(null),
-                latest.map(backup -> new LatestBackup(
-                                backup.memberId(),
-                                backup.memberName(),
-                                backup.host(),
-                                backup.file(),
-                                age().toSeconds()))
-                        .orElse(null),
+                latest().orElse(null),
                 backups.stream()
                         .map(backup -> new BackupView(
                                 backup.name(),
@@ -772,6 +668,15 @@ public final class Backups implements AutoCloseable {
                         .toList(),
                 taskWithProgress(),
                 describeErrors().orElse(null));
+    }
+
+    /** Returns the latest backup that this host knows of. Never blocks. */
+    public Optional<LatestBackup> latest() {
+        return latestBackup().map(backup -> {
+            LatestBackupRecord latest = backup.description();
+            return new LatestBackup(
+                    latest.memberId(), latest.memberName(), latest.host(), latest.file(), ageOf(backup).toSeconds());
+        });
     }
 
     private @Nullable BackupTask taskWithProgress() {
@@ -788,7 +693,7 @@ public final class Backups implements AutoCloseable {
 
     /** Returns the problems with creating or copying backups on this node, or empty if there are none. */
     private Optional<String> describeErrors() {
-        String diskError = loop.timeSinceProgress().compareTo(MAX_CLAIM_AGE) > 0
+        String diskError = loop.timeSinceProgress().compareTo(MAX_BACKUP_DURATION) > 0
                 ? "The disk of " + files.directory() + " is not responding."
                 : null;
         List<String> errors = Stream.of(
@@ -796,8 +701,7 @@ public final class Backups implements AutoCloseable {
                         blocker,
                         lastError,
                         hooks.lastError().orElse(null),
-                        revisionWarning().orElse(null),
-                        scheduleWarning)
+                        revisionWarning().orElse(null))
                 .filter(Objects::nonNull)
                 .toList();
         return errors.isEmpty() ? Optional.empty() : Optional.of(String.join("; ", errors));
@@ -854,8 +758,8 @@ public final class Backups implements AutoCloseable {
     }
 
     private String describeLatest() {
-        return cachedBackup
-                .latest()
+        return latestBackup()
+                .map(TimedBackup::description)
                 .map(backup -> "The latest backup of the cluster started at "
                         + Instant.parse(backup.startedAt()).truncatedTo(ChronoUnit.SECONDS) + " on " + backup.host()
                         + ".")

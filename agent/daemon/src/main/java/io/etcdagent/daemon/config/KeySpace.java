@@ -33,7 +33,6 @@ public final class KeySpace {
                 new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
                 new Section(keys.findings(), FindingExchange.FORMAT::read),
                 new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),
-                new Section(keys.backupClaim(), Backups.CLAIM_FORMAT::read),
                 new Section(keys.rebuild(), RebuildRecord.FORMAT::read));
     }
 }

@@ -10,7 +10,6 @@ import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
-import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -184,7 +183,7 @@ class BackupsTest {
                 () -> Optional.of(new LocalNode(ClusterFixture.CLUSTER_ID, id(1), "m1", "host1")),
                 etcd,
                 cache,
-                new AgentRegistry(cache, keys, callTimeout, Optional::empty, time),
+                "host1",
                 keys,
                 time);
     }

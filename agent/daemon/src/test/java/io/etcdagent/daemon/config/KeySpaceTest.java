@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.config;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -86,7 +87,6 @@ class KeySpaceTest {
                     "memberId":"a1","memberName":"m1","host":"h1","file":"f","startedAt":"2026-11-23T12:00:00Z",
                     "durationMillis":1
                     """),
-            new Sample("backup/claim", false, "\"memberId\":\"a1\",\"since\":\"now\""),
             new Sample("disk-space/a1", true, "\"freeBytes\":1"),
             new Sample("findings/a1", false, """
                     "symptom":"added-later","peers":["b2"],"value":700,"detail":"","action":"none","since":1,
@@ -119,6 +119,12 @@ class KeySpaceTest {
     @FieldSource("SAMPLES")
     void read_higherVersion_isRejected(Sample sample) {
         assertPossiblyNewer(sample, sample.json().replace("\"version\":1", "\"version\":2"));
+    }
+
+    /** An agent of 0.4.0 still writes this key. */
+    @Test
+    void sections_backupClaim_isNotRead() {
+        assertFalse(SECTIONS.stream().anyMatch(section -> (KEYS.prefix() + "/backup/claim").startsWith(section.key())));
     }
 
     /** An agent of 0.4.0 requires most of these fields, even the empty ones. */

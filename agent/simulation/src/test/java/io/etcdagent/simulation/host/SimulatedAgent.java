@@ -83,7 +83,7 @@ public final class SimulatedAgent {
                 agent.identity()::node,
                 cluster.coordinationClient(),
                 cluster.sharedState(),
-                agent.registry(),
+                host.name(),
                 KEYS,
                 time);
     }

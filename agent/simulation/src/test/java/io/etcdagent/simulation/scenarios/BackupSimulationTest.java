@@ -12,6 +12,7 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
@@ -27,6 +28,7 @@ import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
@@ -38,7 +40,7 @@ import org.junit.jupiter.api.Test;
 
 /**
  * Simulates scheduled backups by three agents under agent crashes, clock jumps, full disks and leader changes. Exactly
- * one backup must be taken per interval.
+ * one backup must be taken per interval, unless an agent has crashed or a backup cannot be recorded.
  */
 @Tag("ci")
 class BackupSimulationTest {
@@ -47,7 +49,7 @@ class BackupSimulationTest {
     private static final Duration INTERVAL = Duration.ofMinutes(3);
     private static final TransferProgress PROGRESS = new TransferProgress(1 << 20, 4 << 20, Duration.ofSeconds(1));
 
-    /** Covers the expiry of a dead agent's lease, plus the rank-based delay before another agent takes over. */
+    /** Covers the turns of two hosts, or one turn and the backup of the host that takes over. */
     private static final Duration TAKEOVER_TIMEOUT = Duration.ofMinutes(2);
 
     /** A host with a fake backup directory. Its state survives restarts of its agent. */
@@ -55,6 +57,7 @@ class BackupSimulationTest {
         private final Cluster cluster;
         private final String name;
         private final SimulatedHost host;
+        private final List<Backup> files = new ArrayList<>();
         private @Nullable Backups backups;
         private boolean diskFull;
         private boolean backingUp;
@@ -80,6 +83,11 @@ class BackupSimulationTest {
             return backups != null && backups.status().orElseThrow().failing();
         }
 
+        private boolean warns() {
+            Backups.BackupStatus status = Objects.requireNonNull(backups).status().orElseThrow();
+            return status.failing() || status.age().compareTo(INTERVAL.multipliedBy(2)) > 0;
+        }
+
         private void crash() {
             backingUp = false;
             host.crash(cluster.scheduler.randomDuration(Duration.ofSeconds(1), INTERVAL));
@@ -95,7 +103,7 @@ class BackupSimulationTest {
 
         @Override
         public List<Backup> list() {
-            return List.of();
+            return List.copyOf(files);
         }
 
         @Override
@@ -107,18 +115,16 @@ class BackupSimulationTest {
             assertFalse(diskFull);
             assertEquals(!cluster.rollbacksForged, deleteExpired);
             long startNanos = cluster.scheduler.nanos();
+            Instant startedAt = host.agent().orElseThrow().time().now();
             backingUp = true;
             onProgress.accept(PROGRESS);
             cluster.scheduler.sleep(
                     cluster.scheduler.randomDuration(Duration.ofSeconds(2), Duration.ofSeconds(40)), "take backup");
             backingUp = false;
             cluster.completedBackups.add(new CompletedBackup(name, startNanos));
-            return new Backup(
-                    Path.of("/backups/etcd.db"),
-                    host.agent().orElseThrow().time().now(),
-                    1,
-                    1,
-                    false);
+            Path file = Path.of("/backups/etcd-" + cluster.completedBackups.size() + ".db");
+            files.add(0, new Backup(file, startedAt, 1, 1, false));
+            return files.get(0);
         }
     }
 
@@ -152,8 +158,12 @@ class BackupSimulationTest {
         }
 
         private void awaitBackupCount(int count) {
+            awaitBackupCount(count, TAKEOVER_TIMEOUT);
+        }
+
+        private void awaitBackupCount(int count, Duration timeout) {
             assertTrue(
-                    scheduler.waitUntil(() -> completedBackups.size() >= count, TAKEOVER_TIMEOUT, "await backup"),
+                    scheduler.waitUntil(() -> completedBackups.size() >= count, timeout, "await backup"),
                     "no agent completed the backup");
         }
 
@@ -177,9 +187,11 @@ class BackupSimulationTest {
         }
 
         private void forge(String key, String value) {
-            EtcdConnection connection =
-                    etcd.connections("host1", scheduler.newProcess("forger")).get(etcd.endpoint("host1"));
-            assertDoesNotThrow(() -> connection.commit(Transaction.begin().put(key, value), TAKEOVER_TIMEOUT));
+            assertDoesNotThrow(() -> connect().commit(Transaction.begin().put(key, value), TAKEOVER_TIMEOUT));
+        }
+
+        private EtcdConnection connect() {
+            return etcd.connections("host1", scheduler.newProcess("client")).get(etcd.endpoint("host1"));
         }
 
         private Host randomHost() {
@@ -199,15 +211,17 @@ class BackupSimulationTest {
                 fault.inject(cluster);
                 cluster.awaitBackupCount(count);
                 assertEquals(count, cluster.completedBackups.size());
-                if (count > 1) {
-                    Duration gap = Duration.ofNanos(
-                            cluster.completedBackups.get(count - 1).startNanos()
-                                    - cluster.completedBackups.get(count - 2).startNanos());
-                    assertTrue(gap.compareTo(INTERVAL.minusSeconds(2)) > 0, () -> "too soon, after " + gap);
-                    assertTrue(gap.compareTo(INTERVAL.plus(TAKEOVER_TIMEOUT)) < 0, () -> "too late, after " + gap);
-                }
+                assertOnePerInterval(cluster.completedBackups);
             }
         });
+    }
+
+    private static void assertOnePerInterval(List<CompletedBackup> backups) {
+        for (int i = 1; i < backups.size(); i++) {
+            Duration gap = Duration.ofNanos(backups.get(i).startNanos() - backups.get(i - 1).startNanos());
+            assertTrue(gap.compareTo(INTERVAL.minusSeconds(2)) > 0, () -> "too soon, after " + gap);
+            assertTrue(gap.compareTo(INTERVAL.plus(TAKEOVER_TIMEOUT)) < 0, () -> "too late, after " + gap);
+        }
     }
 
     @Test
@@ -269,7 +283,40 @@ class BackupSimulationTest {
             assertEquals(1, cluster.completedBackups.size());
 
             cluster.randomHost().diskFull = false;
-            cluster.awaitBackupCount(2);
+            // The leader waits for three turns, because it does not know that the followers are still blocked.
+            cluster.awaitBackupCount(2, TAKEOVER_TIMEOUT.multipliedBy(2));
+        });
+    }
+
+    /** No backup can be recorded during the alarm, so each host has to rely on its own. */
+    @Test
+    void backup_nospaceAlarm_continuesOnEveryHostWithoutWarning() {
+        Scheduler.runMany(Scheduler.longRuns(3), scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.awaitBackupStarted();
+            cluster.awaitBackupCount(1);
+            scheduler.sleep(Duration.ofSeconds(10), "the backup is published");
+            scheduler.addInvariant("no host warns", () -> cluster.hosts.stream().noneMatch(Host::warns));
+
+            Alarm alarm = new Alarm(MemberId.NONE, "NOSPACE");
+            cluster.etcd.raise(alarm);
+            for (int count = 2; count <= 19; count++) {
+                cluster.awaitBackupCount(count, INTERVAL.plus(TAKEOVER_TIMEOUT));
+            }
+            for (String host : HOSTS) {
+                List<CompletedBackup> own = cluster.completedBackups.stream()
+                        .skip(1)
+                        .filter(backup -> backup.host().equals(host))
+                        .toList();
+                assertEquals(6, own.size(), host);
+                assertOnePerInterval(own);
+            }
+
+            assertDoesNotThrow(() -> cluster.connect().disarm(alarm, TAKEOVER_TIMEOUT));
+            for (int count = 20; count <= 23; count++) {
+                cluster.awaitBackupCount(count, INTERVAL.plus(TAKEOVER_TIMEOUT));
+            }
+            assertOnePerInterval(cluster.completedBackups.subList(19, 23));
         });
     }
 
@@ -288,7 +335,7 @@ class BackupSimulationTest {
     }
 
     @Test
-    void backup_recordForgedRepeatedly_isTakenAnywayWithWarning() {
+    void backup_recordForgedRepeatedly_isTakenAnyway() {
         Scheduler.runMany(3, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.awaitBackupStarted();
@@ -300,7 +347,7 @@ class BackupSimulationTest {
             }
 
             assertTrue(cluster.completedBackups.size() > 1);
-            assertTrue(cluster.hosts.stream().anyMatch(Host::isFailing));
+            assertTrue(cluster.hosts.stream().noneMatch(Host::isFailing));
         });
     }
 

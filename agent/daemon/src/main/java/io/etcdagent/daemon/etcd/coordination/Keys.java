@@ -77,18 +77,9 @@ public record Keys(String prefix) {
         return findings() + member.hex();
     }
 
-    public String backups() {
-        return prefix + "/backup/";
-    }
-
     /** Returns the key that describes the latest successful backup. */
     public String latestBackup() {
-        return backups() + "latest";
-    }
-
-    /** Returns the key that names the member whose agent takes the next backup. */
-    public String backupClaim() {
-        return backups() + "claim";
+        return prefix + "/backup/latest";
     }
 
     /** Returns the prefix of the keys that the agents use for host checks before an upgrade. */
