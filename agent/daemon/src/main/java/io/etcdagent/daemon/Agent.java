@@ -483,6 +483,7 @@ public final class Agent implements AutoCloseable {
                 host.preflight(),
                 otherClusters,
                 rollbacks,
+                backups::latest,
                 cluster::disruptionRecordOf);
     }
 

@@ -10,6 +10,7 @@ import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -125,12 +126,22 @@ final class RebuildIT {
     /** The quorum is lost after the recovery has removed this node's member and blocked etcd from starting. */
     @Test
     @Tag("long")
-    void rebuild_recoveryLostQuorum_usesRecoverySnapshot() throws Exception {
+    void rebuild_recoveryLostQuorum_usesBackupTakenWithoutLocalMember() throws Exception {
         FaultInjectingAgent.restartAsProcess(first);
         destroyFirstEtcd();
+        Await.until(
+                "the agent sees that only its own member is down",
+                TIMEOUT,
+                () -> first.client().freshHealth().members(),
+                members -> members.stream()
+                        .allMatch(member -> member.verdict()
+                                == (member.name().equals(first.name())
+                                        ? MemberVerdict.UNREACHABLE
+                                        : MemberVerdict.HEALTHY)));
+        String backup = backUp();
         FaultPoints points = FaultPoints.of(first);
         points.arm("add.after");
-        String recoveryId = submitWithRetry(first, givingUpAll(OperationRequest.of(OperationKind.RECOVER)));
+        submitWithRetry(first, givingUpAll(OperationRequest.of(OperationKind.RECOVER)));
         points.awaitReached();
         second.breakEtcd();
         third.breakEtcd();
@@ -138,8 +149,7 @@ final class RebuildIT {
         points.disarm();
         first.start();
 
-        Path snapshot = first.stateDirectory().resolve("snapshots").resolve(recoveryId + ".db");
-        assertSucceeded(first.awaitResult(submitWithRetry(first, givingUpAll(rebuildRequest(snapshot.toString())))));
+        assertSucceeded(first.awaitResult(submitWithRetry(first, givingUpAll(rebuildRequest(backup)))));
 
         assertEquals("a value", readValue(first));
         assertEquals(1, memberCount());

@@ -146,8 +146,8 @@ public class BackupCommand implements Subcommand {
             name = "now",
             description = {
                 "Back up the local member now",
-                "Works without quorum. The agent verifies the backup and stores it in its backup directory. Ctrl-C"
-                        + " does not stop the backup."
+                "Works without quorum. If the local member is down, a serving one is backed up. The agent verifies the"
+                        + " backup and stores it in its backup directory. Ctrl-C does not stop the backup."
             },
             footer = "  etcd-agentctl backup now")
     static final class NowCommand implements Subcommand {

@@ -244,11 +244,13 @@ public final class Backups implements AutoCloseable {
 
     /** Falls back on the newest file if this agent has taken no backup yet, or if that backup is gone or corrupt. */
     private void updateOwnBackup() {
-        List<Backup> intact = backups.stream().filter(backup -> !backup.corrupt()).toList();
+        List<Backup> intact =
+                backups.stream().filter(backup -> !backup.corrupt()).toList();
         TimedBackup own = ownBackup;
         if (intact.isEmpty()) {
             ownBackup = null;
-        } else if (own == null || intact.stream().map(Backup::name).noneMatch(own.description().file()::equals)) {
+        } else if (own == null
+                || intact.stream().map(Backup::name).noneMatch(own.description().file()::equals)) {
             // A file's name does not say which member it came from.
             LatestBackupRecord newest = describe(intact.get(0), "", "", Duration.ZERO);
             ownBackup = new TimedBackup(newest, startNanos(ageByWallClock(newest)));
@@ -288,7 +290,8 @@ public final class Backups implements AutoCloseable {
         return new Situation(
                 interval,
                 recordedBackup().map(this::ageOf),
-                Duration.ofMillis(recorded.map(LatestBackupRecord::durationMillis).orElse(0L)),
+                Duration.ofMillis(
+                        recorded.map(LatestBackupRecord::durationMillis).orElse(0L)),
                 Optional.ofNullable(ownBackup).map(this::ageOf),
                 able ? rank(view, recorded.map(LatestBackupRecord::memberId)) : OptionalInt.empty(),
                 able ? rotationRank(view) : OptionalInt.empty());
@@ -427,12 +430,13 @@ public final class Backups implements AutoCloseable {
     /** Returns the age of the latest backup. While none is recorded, it is at most the time since that was detected. */
     private Duration age() {
         Duration recordAge = Duration.ofNanos(time.nanos() - cachedBackup.startNanos());
-        return Collections.min(List.of(recordAge, latestBackup().map(this::ageOf).orElse(recordAge)));
+        return Collections.min(
+                List.of(recordAge, latestBackup().map(this::ageOf).orElse(recordAge)));
     }
 
     private void tryBackUp(Duration interval) {
         try {
-            backUp(progress -> {});
+            backUp(Optional.empty(), progress -> {});
         } catch (SnapshotException e) {
             log.warn("Scheduled backup failed: {}", e.getMessage());
             lastError = "The last backup failed: " + e.getMessage();
@@ -445,18 +449,31 @@ public final class Backups implements AutoCloseable {
     private Optional<String> findBlocker() {
         ClusterView view = cluster.get();
         long bytes =
-                view.localId().flatMap(view::status).map(MemberStatus::dbSize).orElse(0L);
+                view.localId().flatMap(view::status).map(MemberStatus::dbSize).orElseGet(view::maxDbSize);
         return files.blocker(bytes);
     }
 
-    /** Backs up the local member and publishes the result to the other agents. */
-    private Backup backUp(Consumer<TransferProgress> onProgress) throws SnapshotException {
-        long startNanos = time.nanos();
+    /**
+     * Returns the voter to back up in place of the local member, if that is down, is a learner, or does not serve and has
+     * bad data. Any other local member is backed up itself, because it may have writes that the others lack.
+     */
+    static Optional<Member> findSubstitute(ClusterView view) {
+        // A learner of etcd 3.4 sends no snapshot.
+        boolean usesLocal = view.localMember()
+                .filter(local -> !local.learner() && view.status(local.id()).isPresent())
+                .filter(local -> view.isServing(local)
+                        || !(view.isDiverged(local) || view.rolledBackMembers().containsKey(local.id())))
+                .isPresent();
+        return usesLocal
+                ? Optional.empty()
+                : candidates(view, Optional.empty()).stream().findFirst().map(MemberObservation::member);
+    }
+
+    /** Returns the local member, unless its data must not be backed up. */
+    private LocalNode requireSoundLocalNode(ClusterView view) throws SnapshotException {
         LocalNode localNode =
                 node.get().orElseThrow(() -> new SnapshotException("The local etcd has not responded yet."));
-        ClusterView view = cluster.get();
-        DataLoss loss = view.dataLoss();
-        if (loss.members().containsKey(localNode.member())
+        if (view.dataLoss().members().containsKey(localNode.member())
                 && rank(view, Optional.empty()).isEmpty()) {
             throw new SnapshotException(localNode.label() + " was rolled back and may lack acknowledged writes.");
         }
@@ -464,20 +481,32 @@ public final class Backups implements AutoCloseable {
             throw new SnapshotException("The data of " + localNode.label()
                     + " differs from that of the other members. Take the backup on one of their hosts.");
         }
+        return localNode;
+    }
+
+    /** Backs up the substitute, or else the local member, and publishes the result to the other agents. */
+    private Backup backUp(Optional<Member> substitute, Consumer<TransferProgress> onProgress) throws SnapshotException {
+        long startNanos = time.nanos();
+        ClusterView view = cluster.get();
+        MemberId sourceId;
+        String sourceName;
+        if (substitute.isPresent()) {
+            sourceId = substitute.get().id();
+            sourceName = substitute.get().name();
+        } else {
+            LocalNode localNode = requireSoundLocalNode(view);
+            sourceId = localNode.member();
+            sourceName = localNode.memberName();
+        }
         Backup backup;
         try {
             // After data loss or a divergence, an old backup may be the only copy of the lost writes.
-            boolean deleteExpired = loss.equals(DataLoss.NONE)
+            boolean deleteExpired = view.dataLoss().equals(DataLoss.NONE)
                     && view.findings().stream()
                             .noneMatch(finding -> finding.symptom() == Symptom.DIVERGED_WITHOUT_MAJORITY);
-            // An empty name selects the local member. A learner of etcd 3.4 sends no snapshot.
-            String source = view.localMember()
-                    .filter(Member::learner)
-                    .flatMap(learner ->
-                            candidates(view, Optional.empty()).stream().findFirst())
-                    .map(voter -> voter.member().id().hex())
-                    .orElse("");
-            backup = files.create(memberFinder.find(source), localNode.member(), deleteExpired, onProgress);
+            // An empty name selects the local member.
+            String source = substitute.isPresent() ? sourceId.hex() : "";
+            backup = files.create(memberFinder.find(source), sourceId, deleteExpired, onProgress);
         } catch (EtcdException e) {
             throw new SnapshotException(e.getMessage(), e);
         }
@@ -485,7 +514,7 @@ public final class Backups implements AutoCloseable {
         log.info(
                 "Created backup {} ({}) in {} s", backup.file(), FileSize.format(backup.bytes()), duration.toSeconds());
         lastError = null;
-        LatestBackupRecord description = describe(backup, localNode.member().hex(), localNode.memberName(), duration);
+        LatestBackupRecord description = describe(backup, sourceId.hex(), sourceName, duration);
         ownBackup = new TimedBackup(description, startNanos);
         schedule = schedule.afterBackup();
         revisionDrop =
@@ -592,10 +621,14 @@ public final class Backups implements AutoCloseable {
         if (reason.isPresent()) {
             throw new SnapshotException(reason.get());
         }
-        Backup backup = backUp(progress -> transfer = progress);
+        Optional<Member> substitute = findSubstitute(cluster.get());
+        Backup backup = backUp(substitute, progress -> transfer = progress);
         lastRequestedFile = backup.file();
         String message = "Created and verified " + backup.file() + " (" + FileSize.format(backup.bytes())
-                + ", revision " + backup.revision() + ").";
+                + ", revision " + backup.revision() + ")."
+                + substitute
+                        .map(voter -> " It has the data of " + voter.name() + ".")
+                        .orElse("");
         return message + revisionWarning().map(warning -> " " + warning).orElse("");
     }
 
@@ -675,7 +708,11 @@ public final class Backups implements AutoCloseable {
         return latestBackup().map(backup -> {
             LatestBackupRecord latest = backup.description();
             return new LatestBackup(
-                    latest.memberId(), latest.memberName(), latest.host(), latest.file(), ageOf(backup).toSeconds());
+                    latest.memberId(),
+                    latest.memberName(),
+                    latest.host(),
+                    latest.file(),
+                    ageOf(backup).toSeconds());
         });
     }
 

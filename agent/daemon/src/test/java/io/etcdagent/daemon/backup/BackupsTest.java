@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
@@ -93,6 +94,22 @@ class BackupsTest {
         for (ClusterFixture cluster : clusters) {
             assertEquals(INELIGIBLE, ranks(cluster, 0).get(1));
         }
+    }
+
+    @Test
+    void findSubstitute_onlyIfLocalMemberCannotBeBackedUp() {
+        assertEquals(Optional.of(id(3)), substituteForM2(ClusterFixture.of(3).unreachable(2)));
+        assertEquals(Optional.of(id(3)), substituteForM2(ClusterFixture.of(3).learner(2)));
+        assertEquals(
+                Optional.of(id(3)),
+                substituteForM2(ClusterFixture.of(3).rolledBack(2).readFails(2)));
+        assertEquals(Optional.empty(), substituteForM2(ClusterFixture.of(3)));
+        assertEquals(Optional.empty(), substituteForM2(ClusterFixture.of(3).readFails(2)));
+    }
+
+    private static Optional<MemberId> substituteForM2(ClusterFixture cluster) {
+        return Backups.findSubstitute(cluster.local(Optional.of(id(2))).cluster())
+                .map(Member::id);
     }
 
     /** If the two requests were merged, a client would receive the result of the wrong type of request. */

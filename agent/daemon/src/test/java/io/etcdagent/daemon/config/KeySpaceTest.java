@@ -124,7 +124,7 @@ class KeySpaceTest {
     /** An agent of 0.4.0 still writes this key. */
     @Test
     void sections_backupClaim_isNotRead() {
-        assertFalse(SECTIONS.stream().anyMatch(section -> (KEYS.prefix() + "/backup/claim").startsWith(section.key())));
+        assertFalse(SECTIONS.stream().anyMatch(section -> (PREFIX + "/backup/claim").startsWith(section.key())));
     }
 
     /** An agent of 0.4.0 requires most of these fields, even the empty ones. */

@@ -84,7 +84,8 @@ class BackupSimulationTest {
         }
 
         private boolean warns() {
-            Backups.BackupStatus status = Objects.requireNonNull(backups).status().orElseThrow();
+            Backups.BackupStatus status =
+                    Objects.requireNonNull(backups).status().orElseThrow();
             return status.failing() || status.age().compareTo(INTERVAL.multipliedBy(2)) > 0;
         }
 
@@ -136,14 +137,15 @@ class BackupSimulationTest {
         private final List<Host> hosts = new ArrayList<>();
         private final List<CompletedBackup> completedBackups = new ArrayList<>();
         private boolean rollbacksForged;
+        private int maxConcurrentBackups = 1;
 
         private Cluster(Scheduler scheduler) {
             this.scheduler = scheduler;
             this.etcd = new SimulatedEtcd(scheduler);
             SimulatedHost.createCluster(scheduler, etcd, HOSTS).forEach(host -> hosts.add(new Host(this, host)));
             scheduler.addInvariant(
-                    "one backup at a time",
-                    () -> hosts.stream().filter(host -> host.backingUp).count() <= 1);
+                    "backups do not overlap",
+                    () -> hosts.stream().filter(host -> host.backingUp).count() <= maxConcurrentBackups);
         }
 
         private Optional<Host> activeHost() {
@@ -218,17 +220,33 @@ class BackupSimulationTest {
 
     private static void assertOnePerInterval(List<CompletedBackup> backups) {
         for (int i = 1; i < backups.size(); i++) {
-            Duration gap = Duration.ofNanos(backups.get(i).startNanos() - backups.get(i - 1).startNanos());
+            Duration gap = Duration.ofNanos(
+                    backups.get(i).startNanos() - backups.get(i - 1).startNanos());
             assertTrue(gap.compareTo(INTERVAL.minusSeconds(2)) > 0, () -> "too soon, after " + gap);
             assertTrue(gap.compareTo(INTERVAL.plus(TAKEOVER_TIMEOUT)) < 0, () -> "too late, after " + gap);
         }
     }
 
+    /** The restarted agent cannot know that another one has taken over, so it may take the same backup again. */
     @Test
-    void backup_agentCrashes_isTakenOver() {
-        assertOneBackupPerInterval(cluster -> {
-            if (cluster.scheduler.random().nextBoolean()) {
-                cluster.activeHost().orElseThrow().crash();
+    void backup_agentCrashes_isTakenOverWithAtMostOneExtra() {
+        Scheduler.runMany(Scheduler.longRuns(10), scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            List<CompletedBackup> withoutExtras = new ArrayList<>();
+            for (int round = 0; round < 4; round++) {
+                int before = cluster.completedBackups.size();
+                cluster.awaitBackupStarted();
+                if (scheduler.random().nextBoolean()) {
+                    cluster.maxConcurrentBackups = 2;
+                    cluster.activeHost().orElseThrow().crash();
+                }
+                cluster.awaitBackupCount(before + 1);
+                assertTrue(scheduler.waitUntil(() -> cluster.activeHost().isEmpty(), TAKEOVER_TIMEOUT, "await extra"));
+
+                assertTrue(cluster.completedBackups.size() - before <= cluster.maxConcurrentBackups);
+                withoutExtras.add(cluster.completedBackups.get(before));
+                assertOnePerInterval(withoutExtras);
+                cluster.maxConcurrentBackups = 1;
             }
         });
     }

@@ -7,7 +7,6 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;

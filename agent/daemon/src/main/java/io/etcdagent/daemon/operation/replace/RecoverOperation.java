@@ -26,8 +26,12 @@ import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.replace.MemberReplacement.RetryLaterException;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.daemon.operation.state.ReplacementPlan;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -359,12 +363,29 @@ public final class RecoverOperation extends MemberReplacement {
 
     // ---- dry run ----
 
-    /** Checks the gates and reports the planned steps. */
+    /** Checks the gates and reports the planned steps. If the recovery can proceed, also says how old the backup is. */
     @Override
     public OperationResult dryRun() {
         OperationResult result = super.dryRun();
         observeContext().ifPresent(this::reportPlan);
-        return result;
+        if (result.state() != OperationState.SUCCEEDED
+                && GateView.missingConsent(result.gates()).isEmpty()) {
+            return result;
+        }
+        String backup = replacement
+                .latestBackup()
+                .get()
+                .map(RecoverOperation::describe)
+                .orElse("This host knows of no backup.");
+        return result.withNotice(result.notice()
+                .withDetail(backup)
+                .withNext(NextStep.here("If you want a new backup first", Call.of(Call.Kind.BACK_UP))
+                        .optional()));
+    }
+
+    private static String describe(LatestBackup backup) {
+        return "The latest backup is " + Durations.format(Duration.ofSeconds(backup.ageSeconds())) + " old, on "
+                + NextStep.sanitizeName(backup.host()) + ".";
     }
 
     private void reportPlan(ReplacementContext context) {

@@ -8,11 +8,15 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.RebuildParticipant;
+import io.etcdagent.protocol.BackupsView.LatestBackup;
+import java.util.Optional;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /**
  * What the operations that replace the local data need in addition to {@code OperationServices}.
  *
+ * @param latestBackup returns the latest backup that this host knows of, without blocking
  * @param recordOf returns the disruption record of a cluster that the agent may not have switched to
  */
 public record ReplacementServices(
@@ -26,4 +30,5 @@ public record ReplacementServices(
         Preflight preflight,
         OtherClusterDetector otherClusters,
         RollbackDetector rollbacks,
+        Supplier<Optional<LatestBackup>> latestBackup,
         Function<ClusterView, DisruptionRecord> recordOf) {}

@@ -203,6 +203,7 @@ public final class TestEngine {
                         cluster -> localEtcd.runPreflight(),
                         otherClusters,
                         rollbacks,
+                        Optional::empty,
                         cluster -> coordination.record()),
                 storage);
     }
