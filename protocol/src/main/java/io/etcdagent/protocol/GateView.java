@@ -87,6 +87,10 @@ public record GateView(
         return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, null, loss, skipped);
     }
 
+    public GateView withoutRetry() {
+        return new GateView(name, hard, passed, evidence, remedy, next, overridden, null, causedBy, loss, skipped);
+    }
+
     public GateView withSkipped(boolean value) {
         return new GateView(
                 name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, value ? true : null);

@@ -233,7 +233,8 @@ public final class OperationCommands {
             description = {
                 "Shrink the database file by releasing unused space",
                 "The member is unresponsive while etcd rewrites the file, so the same lock and gates apply as for a"
-                        + " restart. To see how much space is unused, compare DB SIZE and IN USE in 'etcd-agentctl members'."
+                        + " restart. To see whether it is needed, run 'etcd-agentctl prefixes'.",
+                "In a cluster of one or two members, use --allow-outage on each host instead of --cluster."
             },
             footer = {
                 "  etcd-agentctl defragment --dry-run",
@@ -262,7 +263,8 @@ public final class OperationCommands {
                 return new OperationRunner(ctl).run(request);
             }
             if (request.allowOutage() || request.overrides() != null) {
-                throw CommandException.usage("--allow-outage and --override cannot be used with --cluster.");
+                throw CommandException.usage(
+                        "--allow-outage and --override cannot be used with --cluster. Omit --cluster, and run the command on each host.");
             }
             return RolloutCommands.start(
                     ctl,

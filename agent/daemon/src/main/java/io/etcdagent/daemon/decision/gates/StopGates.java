@@ -241,10 +241,10 @@ public final class StopGates {
             return fail(others.describeQuorum());
         }
         return allowOutage
-                ? pass(others.describeQuorum() + " The operator accepted an outage until this member has restarted.")
+                ? pass(others.describeQuorum() + " The operator accepted an outage until this member is back.")
                 : fail(
                                 others.describeQuorum()
-                                        + " The cluster would be unavailable until this member has restarted.",
+                                        + " The cluster would be unavailable until this member is back.",
                                 "With fewer than three voters, an outage cannot be avoided.")
                         .withRetry(new RetryOption("--allow-outage", null));
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.rollout;
 
+import io.etcdagent.daemon.decision.advice.SpacePlanner;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
@@ -20,6 +21,7 @@ import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AgentView;
@@ -42,6 +44,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Predicate;
@@ -69,6 +72,7 @@ public final class RolloutPlanner {
     private final Hooks hooks;
     private final RolloutAuthorizer authorizer;
     private final HostChecks hostChecks;
+    private final Spelling spelling;
     private final Time time;
 
     RolloutPlanner(
@@ -79,6 +83,7 @@ public final class RolloutPlanner {
             Hooks hooks,
             RolloutAuthorizer authorizer,
             HostChecks hostChecks,
+            Spelling spelling,
             Time time) {
         this.store = store;
         this.registry = registry;
@@ -87,6 +92,7 @@ public final class RolloutPlanner {
         this.hooks = hooks;
         this.authorizer = authorizer;
         this.hostChecks = hostChecks;
+        this.spelling = spelling;
         this.time = time;
     }
 
@@ -351,8 +357,12 @@ public final class RolloutPlanner {
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
         List<String> overrides = plan.view().overrides();
-        List<GateView> gates = new ArrayList<>(Rollout.restrictOverrides(stopGates.apply(
-                OperationRequest.of(plan.view().kind().operation()).withOverrides(overrides))));
+        RolloutKind kind = plan.view().kind();
+        List<GateView> gates = new ArrayList<>(adaptStopGates(
+                stopGates.apply(OperationRequest.of(kind.operation()).withOverrides(overrides)),
+                kind,
+                cluster,
+                spelling));
         GateView membersHealthy = checkMembersHealthy(cluster);
         boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);
         boolean othersUnhealthy = Gate.failed(gates).stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY));
@@ -380,6 +390,25 @@ public final class RolloutPlanner {
                                         GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
                                 .withCause(GateId.CLUSTER_KEY)));
         return gates;
+    }
+
+    /**
+     * Returns the stop gates without the options that a rollout rejects. If only an outage is in the way of a
+     * defragmentation, that gate gets the commands that accept it.
+     */
+    static List<GateView> adaptStopGates(
+            List<GateView> gates, RolloutKind kind, ClusterView cluster, Spelling spelling) {
+        List<GateView> failed = Gate.failed(gates);
+        boolean needsOutage = kind == RolloutKind.DEFRAGMENT
+                && failed.size() == 1
+                && failed.get(0).is(GateId.QUORUM_AFTER_STOP)
+                && failed.get(0).retryWith() != null;
+        List<NextStep> steps =
+                spelling.spell(new SpacePlanner(cluster, OptionalLong.empty()).defragment(voter -> true));
+        return Rollout.restrictOverrides(gates).stream()
+                .map(gate -> gate.hard() ? gate.withoutRetry() : gate)
+                .map(gate -> needsOutage && !gate.passed() ? gate.withNext(steps) : gate)
+                .toList();
     }
 
     private static GateView checkMembersHealthy(ClusterView cluster) {

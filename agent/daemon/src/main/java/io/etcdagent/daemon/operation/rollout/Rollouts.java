@@ -113,6 +113,7 @@ public final class Rollouts implements AutoCloseable {
                 services.hookRunner().hooks(),
                 authorizer,
                 hostChecks,
+                services.localEtcd().spelling(),
                 time);
         this.worker = new RolloutWorker(
                 store, registry, operations, services, authorizer, upgradeSteps, time, gateTimeout, loop::wake);

@@ -343,7 +343,7 @@ class StopGatesTest extends AbstractGatesTest {
         assertMessages(
                 ClusterFixture.of(2),
                 GateId.QUORUM_AFTER_STOP,
-                "2 are required. The cluster would be unavailable until this member has restarted.",
+                "2 are required. The cluster would be unavailable until this member is back.",
                 "an outage cannot be avoided");
         ClusterFixture twoOfFiveLost = ClusterFixture.of(5).unreachable(2).unreachable(3);
         assertMessages(twoOfFiveLost, GateId.QUORUM_AFTER_STOP, "Only 2 healthy voters would remain; 3 are required.");

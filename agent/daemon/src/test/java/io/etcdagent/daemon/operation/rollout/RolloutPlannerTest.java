@@ -1,16 +1,22 @@
 package io.etcdagent.daemon.operation.rollout;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.util.List;
+import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
@@ -67,6 +73,38 @@ final class RolloutPlannerTest {
         assertThrows(
                 RequestRefusedException.class,
                 () -> RolloutPlanner.planMembers(defragment, cluster.cluster(), List.of(), RolloutFixture.NOW));
+    }
+
+    private static List<GateView> failedDefragmentGates(ClusterFixture fixture) {
+        return Gate.failed(RolloutPlanner.adaptStopGates(
+                Gate.check(StopGates.GATES, fixture.stopContext(), Set.of()),
+                RolloutKind.DEFRAGMENT,
+                fixture.cluster(),
+                ClusterFixture.SPELLING));
+    }
+
+    @Test
+    void adaptStopGates_twoVoters_defragmentsEachInsteadOfRetrying() {
+        GateView gate = failedDefragmentGates(ClusterFixture.withLeader(2, 1)).get(0);
+
+        assertNull(gate.retryWith());
+        assertEquals(
+                List.of(
+                        "To shrink the file of m2, which pauses the cluster, run on m2: etcd-agentctl defragment --allow-outage",
+                        "To shrink the file of m1, which pauses the cluster: etcd-agentctl defragment --allow-outage"),
+                gate.next().stream().map(NextStep::text).toList());
+    }
+
+    @Test
+    void adaptStopGates_alarmOnSingleVoter_offersNeitherOptionNorDefragmentation() {
+        List<GateView> gates =
+                failedDefragmentGates(ClusterFixture.withLeader(1, 1).alarm(1, "NOSPACE"));
+
+        assertEquals(2, gates.size());
+        for (GateView gate : gates) {
+            assertNull(gate.retryWith());
+            assertEquals(List.of(), gate.next());
+        }
     }
 
     @Test
