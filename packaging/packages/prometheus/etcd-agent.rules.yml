@@ -128,7 +128,7 @@ groups:
         annotations:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) raised the {{ $labels.alarm }} alarm"
           description: "CORRUPT means that the members' data is inconsistent. The cluster rejects requests until the alarm is cleared."
-          command: "etcd-agentctl alarms"
+          command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#recover-a-member-after-a-disk-snapshot-restore"
 
       - alert: EtcdMemberSick
@@ -271,7 +271,7 @@ groups:
         annotations:
           summary: "etcd cluster {{ $labels.cluster_id }} has raised the NOSPACE alarm"
           description: "The cluster rejects writes until the alarm is cleared."
-          command: "etcd-agentctl alarms"
+          command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
 
       - alert: EtcdQuotaUsageCritical
@@ -285,7 +285,7 @@ groups:
         annotations:
           summary: "A database of etcd cluster {{ $labels.cluster_id }} uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
-          command: "etcd-agentctl prefixes; etcd-agentctl defragment --cluster"
+          command: "etcd-agentctl prefixes"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
 
       - alert: EtcdQuotaUsageHigh
@@ -299,7 +299,7 @@ groups:
         annotations:
           summary: "A database of etcd cluster {{ $labels.cluster_id }} uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
-          command: "etcd-agentctl prefixes; etcd-agentctl defragment --cluster"
+          command: "etcd-agentctl prefixes"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
 
       - alert: EtcdFragmentationHigh
@@ -313,7 +313,7 @@ groups:
         annotations:
           summary: "A database of etcd cluster {{ $labels.cluster_id }} is {{ $value | humanizePercentage }} fragmented"
           description: "Free pages count against the quota and are included in every snapshot."
-          command: "etcd-agentctl defragment --cluster"
+          command: "etcd-agentctl prefixes"
           runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
 
       - alert: EtcdCertificateExpiryImminent

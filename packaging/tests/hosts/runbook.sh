@@ -95,7 +95,7 @@ scenario_runbook_recover() {
 }
 
 scenario_runbook_database_full() {
-    assert for_each_host append_setting ETCD_QUOTA_BACKEND_BYTES=$((16 << 20)) && assert exits_with 0 ctl host1 rolling-restart -y --settle 0 &&
+    assert for_each_host append_setting ETCD_QUOTA_BACKEND_BYTES=$((40 << 20)) && assert exits_with 0 ctl host1 rolling-restart -y --settle 0 &&
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
     expected_down=("${cluster_hosts[@]}")
     assert await 300 exceed_quota && assert run_runbook 'Database full' && assert await_idle_cluster &&

@@ -506,5 +506,5 @@ tests:
             exp_annotations:
               summary: 'A database of etcd cluster c1 uses 96% of its quota'
               description: 'At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared.'
-              command: 'etcd-agentctl prefixes; etcd-agentctl defragment --cluster'
+              command: 'etcd-agentctl prefixes'
               runbook_url: 'file:///usr/share/doc/etcd-agent/runbook.md#database-full'

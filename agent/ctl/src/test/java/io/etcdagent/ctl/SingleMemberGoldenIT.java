@@ -104,6 +104,7 @@ final class SingleMemberGoldenIT {
             Node node = cluster.node(1);
             cluster.beginTranscript("single-member");
             cluster.run(node, "history");
+            cluster.run(node, "defragment --cluster --yes");
             cluster.run(node, "restart");
             cluster.run(node, "restart --allow-outage --settle 0s --reason 'new certificates'");
             cluster.awaitIdle();
@@ -186,7 +187,8 @@ final class SingleMemberGoldenIT {
 
     @Test
     void alarms_quotaExceeded_matchesGoldenFile() throws Exception {
-        AgentsSetup setup = AgentsSetup.of(1).withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", "1048576"));
+        // With a smaller quota, the free pages that the writes leave could be half of it, and no history would be lost.
+        AgentsSetup setup = AgentsSetup.of(1).withEtcdSettings(Map.of("ETCD_QUOTA_BACKEND_BYTES", "4194304"));
         try (GoldenCluster cluster = new GoldenCluster(setup, Map.of("ETCD_AGENT_WARN_QUOTA_USAGE", "off"))) {
             Node node = cluster.node(1);
             cluster.beginTranscript("alarms");

@@ -292,6 +292,31 @@ final class ClearAlarmIT {
     }
 
     @Test
+    void clear_freePagesFillQuota_keepsHistory() throws Exception {
+        fillWithHistory();
+        etcdctl().run("compact", "--physical", Long.toString(etcdctl().revision()));
+        long revision = etcdctl().revision();
+        // etcd counts the freed pages only once later writes are committed, and accepts deletions during the alarm.
+        AtomicInteger nextKey = new AtomicInteger();
+        Await.until("every member counts its free pages", TIMEOUT, () -> {
+            int number = nextKey.getAndIncrement();
+            etcdctl().run("del", "/fill/" + number % 4 + "/" + number / 4);
+            boolean counted = true;
+            for (TestAgent agent : agents.all()) {
+                counted &= connections.get(agent.endpoint()).status(TIMEOUT).dbSizeInUse() < QUOTA / 2;
+            }
+            return counted;
+        });
+
+        OperationView result = clear(agents.get(0));
+
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
+        assertTrue(etcdctl()
+                .run("get", "--keys-only", "--rev=" + revision, "/fill/0/0")
+                .contains("/fill/0/0"));
+    }
+
+    @Test
     void clear_unresponsiveMember_isRefused() throws Exception {
         raiseAlarm(newAlarm(agents.get(0), "NOSPACE"));
         TestAgent follower = agents.followers().get(0);

@@ -70,8 +70,8 @@ public class AlarmsCommand implements ClusterCommand {
             name = "clear",
             description = {
                 "Reclaim space and clear a NOSPACE alarm",
-                "Compacts the keyspace, defragments the members one at a time, and disarms the alarm. Current values"
-                        + " are kept, but older revisions are lost. Run this on one node only. If the agent is"
+                "Compacts the keyspace unless less than half of the quota is in use, defragments the members one at a time, and disarms the alarm. Current values"
+                        + " are kept, but a compaction loses older revisions. Run this on one node only. If the agent is"
                         + " restarted before it finishes, run the command again.",
                 "Refused while another alarm is active, a member is unhealthy, or the restart lock is held."
             },
@@ -103,8 +103,7 @@ public class AlarmsCommand implements ClusterCommand {
                     .runIfConfirmed(
                             request,
                             confirmation,
-                            plan ->
-                                    "Current values are kept. Permanently delete old revisions and defragment all members?");
+                            plan -> "Current values are kept. Delete old revisions and defragment as needed?");
         }
     }
 }

@@ -127,7 +127,7 @@ public final class LockApi implements AgentApi.Locks {
                         "The database has reached its quota. Until all NOSPACE alarms are cleared, the cluster"
                                 + " rejects puts and new leases, so the restart lock is unavailable. Reads and"
                                 + " deletes still work, and no data was lost.",
-                        "Delete any unneeded keys.");
+                        "Old revisions or free pages may be what fills it, so delete no keys yet.");
             case "CORRUPT" ->
                 new AlarmView(
                         id,

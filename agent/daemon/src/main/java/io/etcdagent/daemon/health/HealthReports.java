@@ -142,7 +142,7 @@ public record HealthReports(
     }
 
     private List<CheckView> checks(ClusterView view) {
-        List<CheckView> checks = new ArrayList<>(localChecks.latest());
+        List<CheckView> checks = new ArrayList<>(localChecks.latest(view));
         // An operation that replaces a member leaves two voters for a while, and during a rollout, the hosts differ.
         if (cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Absent
                 && operations.current().isEmpty()) {

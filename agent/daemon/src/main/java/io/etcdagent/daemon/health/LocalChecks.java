@@ -1,11 +1,15 @@
 package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.decision.advice.SpacePlanner;
 import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.function.Function;
 import java.util.stream.Stream;
@@ -15,14 +19,26 @@ public record LocalChecks(
         NodeMonitor node, PreflightMonitor preflight, Backups backups, Guard guard, Spelling spelling) {
 
     /** Returns their latest results. Does not block. */
-    List<CheckView> latest() {
+    List<CheckView> latest(ClusterView view) {
+        SpacePlanner space = new SpacePlanner(view, node.quotaBytes());
         return Stream.of(
-                        node.checks().stream(),
+                        node.checks().stream().map(check -> withSpaceSteps(check, space, spelling)),
                         preflight.latestChecks().stream(),
                         preflight.setupWarnings().stream(),
                         backups.checks(spelling).stream(),
                         Stream.of(guard.check()))
                 .flatMap(Function.identity())
                 .toList();
+    }
+
+    /** Gives a warning about space its defragmentation, if that is known to be the remedy. */
+    static CheckView withSpaceSteps(CheckView check, SpacePlanner space, Spelling spelling) {
+        List<Step> steps = List.of();
+        if (check.id().equals(Check.QUOTA_USAGE.id())) {
+            steps = space.planFromFreePages();
+        } else if (check.id().equals(Check.FRAGMENTATION.id())) {
+            steps = space.releaseFreePages();
+        }
+        return check.next().isEmpty() || steps.isEmpty() ? check : check.with(check.message(), spelling.spell(steps));
     }
 }

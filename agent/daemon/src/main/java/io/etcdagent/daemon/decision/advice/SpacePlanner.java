@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action.Control;
@@ -38,7 +39,7 @@ public final class SpacePlanner {
     private static final int NEAR_QUOTA_PERCENT = 80;
 
     /** The usage above which NOSPACE is not cleared, because etcd would soon raise it again. */
-    private static final int MAX_PERCENT_AFTER_ALARM = 90;
+    public static final int MAX_PERCENT_AFTER_ALARM = 90;
 
     /** The usage up to which the pages in use are no concern, whatever they hold. */
     private static final int HARMLESS_PERCENT = 50;
@@ -133,7 +134,13 @@ public final class SpacePlanner {
 
     /** Returns the steps for NOSPACE while it is unknown what the pages in use hold. */
     List<Step> planFromAlarm() {
-        return hasLittleInUse() ? List.of(Steps.CLEAR_ALARM) : List.of(Steps.SHOW_SPACE, COMPACT_AND_CLEAR_ALARM);
+        return hasLittleInUse()
+                ? List.of(Steps.CLEAR_ALARM)
+                : List.of(
+                        COMPACT_AND_CLEAR_ALARM,
+                        Thresholds.SHOW_SPACE
+                                .withPurpose("To see first what takes the space")
+                                .optional());
     }
 
     /** Returns whether all voters are known to be far below the quota without their free pages. */
@@ -180,7 +187,7 @@ public final class SpacePlanner {
         steps.add(
                 hasAlarm()
                         ? Steps.CLEAR_ALARM.withPurpose("After either, to clear the alarm")
-                        : Steps.SHOW_SPACE.withPurpose("After a deletion, to see how to reclaim its space"));
+                        : Thresholds.SHOW_SPACE.withPurpose("After a deletion, to see how to reclaim its space"));
         return steps;
     }
 

@@ -125,13 +125,30 @@ final class ProbeConcerns {
             return concerns;
         }
         boolean serving = view.quorum() == Quorum.SERVING;
+        Harm harm = serving ? Harm.OUTAGE : Harm.IMPAIRMENT;
         for (Alarm alarm : view.alarms()) {
-            DiagnosisId other = alarm.is(Alarm.Type.CORRUPT) ? DiagnosisId.CORRUPT : DiagnosisId.ALARM;
+            if (!alarm.isNoSpace()) {
+                concerns.add(Concern.of(
+                                alarm.is(Alarm.Type.CORRUPT) ? DiagnosisId.CORRUPT : DiagnosisId.ALARM,
+                                harm,
+                                "Alarm " + alarm.kind() + " is active on " + name(alarm.member()) + ".")
+                        .about(List.of(alarm.member())));
+            }
+        }
+        // The members usually fill up together, and one alarm is enough to stop the writes on all of them.
+        List<MemberId> full = view.alarms().stream()
+                .filter(Alarm::isNoSpace)
+                .map(Alarm::member)
+                .toList();
+        if (!full.isEmpty()) {
+            String names =
+                    Place.joinWords(full.stream().map(this::name).sorted().toList());
             concerns.add(Concern.of(
-                            alarm.isNoSpace() ? DiagnosisId.NO_SPACE : other,
-                            serving ? Harm.OUTAGE : Harm.IMPAIRMENT,
-                            "Alarm " + alarm.kind() + " is active on " + name(alarm.member()) + ".")
-                    .about(List.of(alarm.member())));
+                            DiagnosisId.NO_SPACE,
+                            harm,
+                            "Writes are refused, because the database has reached its quota on " + names
+                                    + " (alarm NOSPACE).")
+                    .about(full));
         }
         if (Alarm.mayBeIncomplete(view.alarms())) {
             concerns.add(

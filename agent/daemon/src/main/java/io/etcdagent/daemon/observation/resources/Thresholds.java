@@ -17,10 +17,7 @@ import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
-import io.etcdagent.datadir.MemberFiles;
-import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Operate;
-import io.etcdagent.protocol.Action.ReadDatabase;
 import io.etcdagent.protocol.Action.SearchLog;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
@@ -106,6 +103,9 @@ public record Thresholds(
     private static final int DEFAULT_CLIENT_PORT = 2379;
 
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
+
+    /** The step for a lack of space. The health report replaces it if it already knows what the database needs. */
+    public static final Step SHOW_SPACE = Step.here("To see what takes the space", Show.PREFIXES);
 
     /** Thrown when a check cannot be evaluated. The message states the reason. */
     private static final class NoResultException extends Exception {
@@ -219,11 +219,6 @@ public record Thresholds(
                 .map(MemberStatus::dbSize)
                 .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
         double usedPercent = 100.0 * size / quota.getAsLong();
-        // Inspect the file rather than the live keys, because old revisions often take up most of the space.
-        Action showPrefixes = node.disks().isEmpty()
-                ? Show.PREFIXES
-                : new ReadDatabase(
-                        "prefixes", MemberFiles.databaseFile(node.disks().get(0).directory()));
         Optional<Duration> timeLeft = timeUntilQuota(node);
         boolean warning = Check.QUOTA_USAGE.isViolated(usedPercent, threshold(Check.QUOTA_USAGE))
                 || timeLeft.filter(time -> time.compareTo(MIN_TIME_UNTIL_QUOTA) < 0)
@@ -235,11 +230,7 @@ public record Thresholds(
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
                         + ")." + describeEstimate(timeLeft),
                 usedPercent,
-                Step.here("To see what takes the space", showPrefixes),
-                Step.manual("Delete keys and compact old revisions, or increase --quota-backend-bytes on all members")
-                        .optional(),
-                Step.here("To reclaim the space after a compaction", StartRollout.of(RolloutKind.DEFRAGMENT))
-                        .asSequel());
+                SHOW_SPACE);
     }
 
     private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
@@ -307,7 +298,7 @@ public record Thresholds(
                         + FileSize.format(status.dbSize() - status.dbSizeInUse()) + " of "
                         + FileSize.format(status.dbSize())
                         + " is unused (threshold " + formatPercent(threshold(Check.FRAGMENTATION)) + ").",
-                Step.here("Defragment the members one at a time", StartRollout.of(RolloutKind.DEFRAGMENT)));
+                SHOW_SPACE);
     }
 
     private static double fragmentationPercent(MemberStatus status) {

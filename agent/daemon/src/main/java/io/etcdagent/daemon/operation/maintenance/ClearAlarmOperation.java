@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.maintenance;
 
+import io.etcdagent.daemon.decision.advice.SpacePlanner;
 import io.etcdagent.daemon.decision.gates.ClearAlarmGates;
 import io.etcdagent.daemon.decision.gates.DiskSpaceGate;
 import io.etcdagent.daemon.decision.gates.Gate;
@@ -14,13 +15,13 @@ import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
+import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
@@ -31,7 +32,6 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Step;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -46,7 +46,7 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.Collectors;
 
 /**
- * Clears a NOSPACE alarm: compacts the history, defragments the members one at a time with the leader last, and disarms
+ * Clears a NOSPACE alarm: compacts the history if needed, defragments the members one at a time with the leader last, and disarms
  * the alarms. etcd grants no leases during the alarm, so the restart lock is unavailable. Instead, the operation checks
  * before each defragmentation that all members are healthy and that no other disruption is in progress.
  *
@@ -64,15 +64,15 @@ public final class ClearAlarmOperation extends Operation {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(300);
 
-    /** The share of the quota that must be free afterward, a tenth, or the alarm would soon be raised again. */
-    private static final int HEADROOM_DIVISOR = 10;
-
     private static final Step RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");
 
     private final StorageLimits storage;
 
     /** The quota of the local member, read at the start of the operation. Assumed to be the same on all members. */
     private OptionalLong quota = OptionalLong.empty();
+
+    /** The revision up to which this operation has compacted the history, if it has. */
+    private OptionalLong compactedRevision = OptionalLong.empty();
 
     /** The disk space gate failures for members that need defragmentation but were skipped. */
     private final List<GateView> diskSpaceFailures = new ArrayList<>();
@@ -90,16 +90,19 @@ public final class ClearAlarmOperation extends Operation {
             OptionalLong configuredQuota = storage.quota().get();
             quota = configuredQuota.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configuredQuota;
             reportPlan(initialCluster);
-            long compactRevision = compact();
+            compactIfNeeded(initialCluster);
             int defragmentedCount = defragmentAll();
             if (!diskSpaceFailures.isEmpty()) {
-                long maxDbSize = initialCluster.maxDbSize();
+                Step raiseQuota = new SpacePlanner(initialCluster, configuredQuota)
+                        .raiseQuota(localEtcd.spelling().supervisor());
                 Notice notice = notClearedNotice(
                                 "Some members may not have enough disk space to defragment.", defragmentedCount)
-                        .withDetail("Free up disk space on those hosts, or raise the quota.");
-                throw OperationAbortedException.incomplete(withQuotaSteps(notice, maxDbSize), diskSpaceFailures);
+                        .withDetail("Free up disk space on those hosts, or raise the quota.")
+                        .withNext(spell(raiseQuota.afterClause("To raise the quota")))
+                        .withNext(spell(RETRY));
+                throw OperationAbortedException.incomplete(notice, diskSpaceFailures);
             }
-            return disarm(recheckGates(defragmentedCount), totalSize(initialCluster), compactRevision);
+            return disarm(recheckGates(defragmentedCount), totalSize(initialCluster));
         } catch (OperationAbortedException e) {
             return run.undo(e);
         }
@@ -119,21 +122,26 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /** Returns the notice for a failure after the compaction. */
-    private static Notice notClearedNotice(String cause, int defragmentedCount) {
-        return Notice.of("The alarm was not cleared.")
-                .withDetail(cause)
-                .withDetail("The history was compacted, and " + defragmentedCount
-                        + (defragmentedCount == 1 ? " member was" : " members were") + " defragmented.");
+    private Notice notClearedNotice(String cause, int defragmentedCount) {
+        return notClearedNotice(cause)
+                .withDetail(defragmentedCount + (defragmentedCount == 1 ? " member was" : " members were")
+                        + " defragmented.");
     }
 
     /**
      * Returns the notice for a failure during a defragmentation, when the number of defragmented members is uncertain.
      */
-    private static Notice notClearedNotice(String cause) {
-        return Notice.of("The alarm was not cleared.").withDetail(cause).withDetail("The history was compacted.");
+    private Notice notClearedNotice(String cause) {
+        return Notice.of("The alarm was not cleared.").withDetail(cause).withDetail(describeHistory());
     }
 
-    /** Like {@link OperationRun#enterPhase}, but on failure reports that the history has already been compacted. */
+    private String describeHistory() {
+        return compactedRevision.isPresent()
+                ? "The history was compacted up to revision " + compactedRevision.getAsLong() + "."
+                : "The history was kept.";
+    }
+
+    /** Like {@link OperationRun#enterPhase}, but on failure reports what has become of the history. */
     private void enterPhaseAfterCompaction(Phase phase, String message) throws OperationAbortedException {
         try {
             run.enterPhase(phase, message);
@@ -166,7 +174,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /**
-     * Checks the gates again before the next step. The history has already been compacted, so a failed gate fails the
+     * Checks the gates again before the next step. The history may already be compacted, so a failed gate fails the
      * operation instead of refusing it.
      */
     private ClusterView recheckGates(int defragmentedCount) throws OperationAbortedException {
@@ -214,8 +222,12 @@ public final class ClearAlarmOperation extends Operation {
             run.reportProgress("alarms: " + alarms + "; quota: "
                     + describeQuota(storage.quota().get()));
             run.reportProgress("database files: " + sizes);
-            run.reportProgress("would compact the history up to revision " + compactRevision(latestRevision)
-                    + " (latest: " + latestRevision + "), after which reads and watches of older revisions fail");
+            run.reportProgress(
+                    !needsCompaction(cluster)
+                            ? "would keep the history, which does not fill the quota"
+                            : "would compact the history up to revision " + compactRevision(latestRevision)
+                                    + " (latest: " + latestRevision
+                                    + "), after which reads and watches of older revisions fail");
             run.reportProgress(
                     "would defragment " + order + "; a member is unresponsive while it is being defragmented");
             if (members.size() > 1) {
@@ -264,14 +276,24 @@ public final class ClearAlarmOperation extends Operation {
 
     // ---- compact ----
 
-    /** Compacts the history and returns the compact revision. */
-    private long compact() throws OperationAbortedException, InterruptedException {
+    /** Returns whether the history has to go. It stays if the pages in use are far below the quota, as after raising it. */
+    private boolean needsCompaction(ClusterView cluster) {
+        return run.request().keepRevisions() != null
+                || !new SpacePlanner(cluster, storage.quota().get()).hasLittleInUse();
+    }
+
+    private void compactIfNeeded(ClusterView cluster) throws OperationAbortedException, InterruptedException {
+        if (!needsCompaction(cluster)) {
+            run.enterPhase(Phase.COMPACT, "keeping the history, which does not fill the quota");
+            run.commit();
+            return;
+        }
         run.enterPhase(Phase.COMPACT, "compacting the history");
         try {
             long revision = compactRevision(services.etcd().call(CALL_TIMEOUT, EtcdConnection::revision));
             run.commit();
             run.callWithHeartbeat("compact", () -> compact(revision));
-            return revision;
+            compactedRevision = OptionalLong.of(revision);
         } catch (EtcdException e) {
             throw retryableFailure(
                     Notice.of("The alarm was not cleared. No member was defragmented.")
@@ -383,20 +405,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     private static boolean hasHeadroom(long size, long limit) {
-        return size <= limit - limit / HEADROOM_DIVISOR;
-    }
-
-    /**
-     * Adds the steps to raise the quota manually. Agents cannot restart members during the alarm, because the restart
-     * lock needs a new lease.
-     */
-    private Notice withQuotaSteps(Notice notice, long dbSize) {
-        long suggestedQuota = 2 * Math.max(dbSize, quota.orElse(0));
-        return notice.withDetail("To raise the quota, set ETCD_QUOTA_BACKEND_BYTES=" + suggestedQuota
-                        + " (quota-backend-bytes) in etcd's settings on every host.")
-                .withNext(NextStep.here("Before each restart, check that all members are healthy", Show.MEMBERS))
-                .withNext(spell(Step.at(Place.EVERY_HOST, "After raising the quota", Control.RESTART)))
-                .withNext(spell(RETRY));
+        return 100.0 * size / limit <= SpacePlanner.MAX_PERCENT_AFTER_ALARM;
     }
 
     /**
@@ -442,20 +451,19 @@ public final class ClearAlarmOperation extends Operation {
                             label + " still uses " + FileSize.format(sizeAfter) + " of " + FileSize.format(limit)
                                     + " after defragmentation.",
                             defragmentedCount)
-                    .withDetail("Delete unneeded keys, which etcd allows during the alarm, or raise the quota.")
-                    .withDetail("Do not delete the agents' own keys.")
-                    .withNext(NextStep.here("To see what uses the space", Show.PREFIXES))
-                    .withNext(spell(Step.here(
-                            "To delete keys",
-                            localEtcd.etcdctl(Optional.empty()).with("del", "--prefix", "PREFIX"))));
-            throw OperationAbortedException.incomplete(withQuotaSteps(notice, sizeAfter), List.of());
+                    .withNext(spell(Thresholds.SHOW_SPACE));
+            List<Step> steps = new SpacePlanner(
+                            collect().cluster(), storage.quota().get())
+                    .makeRoom(
+                            localEtcd.etcdctlForAnyVoter(), localEtcd.spelling().supervisor());
+            throw OperationAbortedException.incomplete(
+                    notice.withNext(localEtcd.spelling().spell(steps)), List.of());
         }
     }
 
     // ---- disarm ----
 
-    private OperationResult disarm(ClusterView cluster, long sizeBefore, long compactRevision)
-            throws OperationAbortedException {
+    private OperationResult disarm(ClusterView cluster, long sizeBefore) throws OperationAbortedException {
         enterPhaseAfterCompaction(Phase.CLEANUP, "disarming the alarms and testing a write on every member");
         try {
             disarmAll(cluster.alarms());
@@ -477,7 +485,7 @@ public final class ClearAlarmOperation extends Operation {
         Notice notice = Notice.of("The alarm was cleared. All members accept writes again.")
                 .withDetail("The database files shrank from " + FileSize.format(sizeBefore) + " to "
                         + FileSize.format(sizeAfter) + " in total.")
-                .withDetail("The history was compacted up to revision " + compactRevision + ".")
+                .withDetail(describeHistory())
                 .withDetail(
                         "To prevent a recurrence, check --auto-compaction-retention. If the files are still close to the quota, delete keys or raise the quota.");
         return run.finish(

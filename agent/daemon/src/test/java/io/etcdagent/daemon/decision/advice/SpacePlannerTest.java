@@ -210,7 +210,7 @@ class SpacePlannerTest {
     @Test
     void planFromAlarm_pointsToPrefixesUnlessFreePagesExplainIt() {
         assertEquals(
-                List.of(PREFIXES, CLEAR),
+                List.of(CLEAR, PREFIXES),
                 commands(Database.of(3, 50, 950, 0).withAlarm().planner().planFromAlarm()));
         assertEquals(
                 List.of(CLEAR),

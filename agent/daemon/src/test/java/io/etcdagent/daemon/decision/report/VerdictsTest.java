@@ -94,7 +94,11 @@ class VerdictsTest {
                         UNAVAILABLE,
                         "There is no quorum, because m2 and m3 do not respond."),
                 new Case(onlyLearnerResponding, UNAVAILABLE, UNAVAILABLE, "has no quorum"),
-                degraded(threeMembers().alarm(2, "NOSPACE"), "Alarm NOSPACE is active on " + M2 + "."),
+                degraded(threeMembers().alarm(2, "CORRUPT"), "Alarm CORRUPT is active on " + M2 + "."),
+                degraded(
+                        threeMembers().alarm(3, "NOSPACE").alarm(2, "NOSPACE"),
+                        "Writes are refused, because the database has reached its quota on " + M2 + " and " + M3
+                                + " (alarm NOSPACE)."),
                 degraded(threeMembers().alarmsUnavailable(), "Cannot read the alarms: no healthy member is available."),
                 degraded(
                         threeMembers().alarmsUnavailable().reportsError(2, "alarm:NOSPACE"),

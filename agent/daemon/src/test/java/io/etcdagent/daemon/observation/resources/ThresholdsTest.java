@@ -82,7 +82,7 @@ class ThresholdsTest {
                         Check.QUOTA_USAGE,
                         node().dbSize(1, 1950 * MIB, 1600 * MIB),
                         CRITICAL,
-                        "etcd-agentctl defragment --cluster"),
+                        "To see what takes the space: etcd-agentctl prefixes"),
                 // Only a remote member's database is nearly full.
                 checkCase(Check.QUOTA_USAGE, node().dbSize(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
                 checkCase(Check.QUOTA_USAGE, node().quota(-1), OK, "This member has no quota."),
