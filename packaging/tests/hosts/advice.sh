@@ -88,6 +88,51 @@ scenario_advice_nospace_with_dead_member() {
     assert host_boot host3 && assert await 60 agent_responds host3 && consent=host3 follow_advice host3 diagnose && assert restore_cluster_state
 }
 
+# Old revisions fill the quota of three members, then of two, and then of one.
+scenario_advice_space_is_reclaimed() {
+    local name quota=$((40 << 20))
+    assert for_each_host append_setting "ETCD_QUOTA_BACKEND_BYTES=$quota" || return 1
+    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 || return 1
+    reclaim_space "$quota" || return 1
+    for name in host3 host2; do
+        assert exits_with 0 ctl "$name" leave --yes || return 1
+        reclaim_space "$quota" || return 1
+    done
+    assert for_each_host remove_setting ETCD_QUOTA_BACKEND_BYTES || return 1
+    assert exits_with 0 ctl host1 restart --allow-outage --settle 0 || return 1
+    for name in host2 host3; do assert exits_with 0 ctl "$name" join "$(client_url host1)" --yes --settle 0 || return 1; done
+    assert restore_cluster_state
+}
+
+# reclaim_space QUOTA: fills the database almost to its quota and then beyond, and follows the steps each time.
+reclaim_space() {
+    assert grow_database $(($1 * 85 / 100)) || return 1
+    follow_space_steps 'compact --physical' || return 1
+    assert [ "$(status_field host1 dbSize)" -lt $(($1 / 2)) ] || return 1
+    assert await 60 exceed_quota || return 1
+    shows_first_screen host1 'Writes are refused' || return 1
+    follow_space_steps 'alarms clear' || return 1
+    assert write_keys host1 /advice/space 1
+}
+
+# follow_space_steps TEXT: goes from health to prefixes, and runs all its steps, the first of which must contain TEXT.
+# Afterward, the cluster must be healthy and need no further step.
+follow_space_steps() {
+    local step steps
+    assert await 60 prints_step 'etcd-agentctl prefixes' host1 health || return 1
+    run_printed_step host1 'etcd-agentctl prefixes' || return 1
+    assert exits_with 0 ctl host1 prefixes || return 1
+    mapfile -t steps < <(printed_steps)
+    [[ ${steps[0]:-} = *"$1"* ]] || fail "the first step is not '$1': $output" || return 1
+    for step in "${steps[@]}"; do
+        output="Next: $step"
+        run_printed_step host1 || return 1
+    done
+    assert await 60 agent_reports_healthy host1 || return 1
+    assert exits_with 0 ctl host1 prefixes || return 1
+    assert [ -z "$(printed_steps)" ]
+}
+
 # Something other than the unit keeps starting etcd, as Docker does for Kubespray. Each start modifies the database file.
 scenario_advice_rollback_with_restarts_outside_unit() {
     local name
