@@ -98,7 +98,7 @@ scenario_advice_space_is_reclaimed() {
         assert exits_with 0 ctl "$name" leave --yes || return 1
         reclaim_space "$quota" || return 1
     done
-    assert for_each_host remove_setting ETCD_QUOTA_BACKEND_BYTES || return 1
+    for name in host1 host2 host3; do remove_setting ETCD_QUOTA_BACKEND_BYTES "$name"; done
     assert exits_with 0 ctl host1 restart --allow-outage --settle 0 || return 1
     for name in host2 host3; do assert exits_with 0 ctl "$name" join "$(client_url host1)" --yes --settle 0 || return 1; done
     assert restore_cluster_state
