@@ -26,7 +26,7 @@ scenario_patroni_keeps_running() {
 
 # One command shows all of Patroni's keys, with their JSON as Patroni has written it.
 inspect_patroni_keys() {
-    assert exits_with 0 ctl host1 prefixes && log "$output" && assert output_contains /service/test/members/ || return 1
+    assert exits_with 0 ctl host1 prefixes /service/ && log "$output" && assert output_contains /service/test/members/ || return 1
     assert exits_with 1 ctl host1 get /service/test/ || return 1
     assert run_printed host1 'etcd-agentctl get' || return 1
     assert exits_with 0 ctl host1 get /service/test/ --prefix && log "$output" || return 1

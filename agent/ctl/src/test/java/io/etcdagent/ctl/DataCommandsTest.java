@@ -15,6 +15,7 @@ import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.KeyResponse;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -22,6 +23,7 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
@@ -48,6 +50,13 @@ final class DataCommandsTest extends CtlFixture {
             assertEquals(1, assertErrContains("The value is not printable", result));
             assertEquals("", result.out());
         }
+    }
+
+    @Test
+    void get_longTextWithControlCharacters_escapesOnlyThose() throws IOException {
+        startAgent(keyResponse("a \\ b\r\n".repeat(200)));
+
+        assertOutContains("a \\ b\\r\n".repeat(200) + "  (control characters are escaped)\n", ctl("get", "a"));
     }
 
     private static FakeAgent.Script keyResponse(String value) {
@@ -102,6 +111,25 @@ final class DataCommandsTest extends CtlFixture {
                    3.0 MiB              ?       10  /a/ (other keys)
                 """, result.out());
         assertEquals(0, assertErrContains("Old revisions were not measured: db does not exist.\n", result));
+    }
+
+    @Test
+    void prefixes_longSteps_mergesRowsToFitTheScreen() throws IOException {
+        List<NextStep> steps = IntStream.range(0, 12)
+                .mapToObj(i -> NextStep.manual("Step " + i))
+                .toList();
+        List<InspectLine> response =
+                new ArrayList<>(List.of(HEADER, InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, steps))));
+        for (int i = 0; i < 10; i++) {
+            response.add(InspectLine.of(new PrefixSizeView("L2E" + i, false, 1, 10, 1L)));
+        }
+        response.add(TRAILER);
+        startAgent(lines(response.toArray(Record[]::new)));
+
+        CtlResult result = ctl("prefixes");
+
+        assertEquals(22, result.out().lines().count(), result.out());
+        assertOutContains("      50 B            5 B        5  (other keys)\nNext:", result);
     }
 
     /** The rows of 0.4.0 include each other, so they would add up to too much. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -44,6 +45,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.IntUnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -215,6 +217,26 @@ final class ClearAlarmIT {
 
     private static Alarm newAlarm(TestAgent agent, String kind) throws AgentException {
         return new Alarm(MemberId.parse(memberId(agent)), kind);
+    }
+
+    @Test
+    void clear_memberSendsSnapshot_waitsForItsEnd() throws Exception {
+        fillWithHistory();
+        TestAgent agent = agents.get(0);
+        AtomicReference<String> operation = new AtomicReference<>();
+        EtcdConnection.SnapshotReceiver stalled = (bytes, remaining) -> {
+            operation.set(assertDoesNotThrow(() -> agent.submit(request(false))));
+            Await.until(
+                    "the operation waits",
+                    TIMEOUT,
+                    () -> agent.client().operation(operation.get()).message().contains("has sent a snapshot"));
+            throw new IOException("aborted");
+        };
+
+        assertThrows(IOException.class, () -> member().snapshot(stalled, TIMEOUT, TIMEOUT));
+
+        OperationView result = agent.awaitResult(operation.get());
+        assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
     }
 
     @Test

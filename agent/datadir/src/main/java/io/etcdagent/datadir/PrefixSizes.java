@@ -215,9 +215,11 @@ public final class PrefixSizes {
     /** Returns the parts within a prefix. What is too small for a part is left to the parent. */
     private List<Part> findParts(Node node, ByteString prefix, long minBytes) {
         List<Part> parts = new ArrayList<>();
-        // A prefix is split if it has a quarter of the total, and else only narrowed to a child that has most of it.
-        boolean isSplit = depth.isPresent() || node.bytes() >= root.bytes() / 4;
-        long minChildBytes = isSplit ? minBytes : Math.max(minBytes, node.bytes() - node.bytes() / 10);
+        // Only a prefix with half of the total is split fully, so that details do not displace the larger picture. In
+        // any other, a child stands out only if it has a quarter of the total or nearly all of that prefix.
+        long minChildBytes = depth.isPresent() || node.bytes() >= root.bytes() / 2
+                ? minBytes
+                : Math.max(minBytes, Math.min(root.bytes() / 4, node.bytes() - node.bytes() / 10));
         node.children.forEach((name, child) -> {
             if (child.bytes() >= minChildBytes) {
                 parts.addAll(findParts(child, prefix.concat(name), minBytes));

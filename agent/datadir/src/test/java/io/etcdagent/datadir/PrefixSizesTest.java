@@ -49,6 +49,21 @@ class PrefixSizesTest {
     }
 
     @Test
+    void split_prefixWithAThirdOfTheTotal_staysWhole() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
+        for (int i = 0; i < 9; i++) {
+            sizes.addKey(bytes("/registry/" + List.of("events", "pods", "roles").get(i % 3) + "/" + i), 100);
+        }
+
+        assertEquals(
+                List.of(
+                        "'/registry/events/' 3 keys, 300 + 0",
+                        "'/registry/pods/' 3 keys, 300 + 0",
+                        "'/registry/roles/' 3 keys, 300 + 0"),
+                describe(sizes));
+    }
+
+    @Test
     void split_withDepth_countsEachKeyOnce() {
         assertEquals(
                 List.of(

@@ -152,7 +152,8 @@ public final class DataCommands {
             byte[] prefixBytes = prefix.bytes();
             DataQuery query = consistency.applyTo(
                     revision.applyTo(depth.applyTo(DataQuery.all().prefix(prefixBytes))));
-            return new PrefixPrinter(ctl, revision.requested().isPresent())
+            return new PrefixPrinter(
+                            ctl, depth.levels().isEmpty(), revision.requested().isPresent())
                     .print(KeySource.fromAgent(ctl.agent().prefixes(query, IDLE_TIMEOUT)), prefixBytes);
         }
     }

@@ -131,7 +131,7 @@ public final class DbCommand {
             return read(ctl, query, NextStep.here("To have the agent read it", Show.PREFIXES), (usage, corruptions) -> {
                 Stream<InspectLine> lines = Stream.concat(
                         Stream.of(toUsageLine(usage)), usage.prefixes().stream().map(DbCommand::toPrefixLine));
-                return new PrefixPrinter(ctl, requestedRevision.isPresent())
+                return new PrefixPrinter(ctl, levels.isEmpty(), requestedRevision.isPresent())
                         .print(toKeySource(usage.revision(), lines, corruptions), prefixBytes);
             });
         }

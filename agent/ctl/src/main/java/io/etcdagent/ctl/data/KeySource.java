@@ -42,9 +42,7 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
 
     private static Optional<String> staleWarning(InspectHeader header) {
         return header.stale()
-                ? Optional.of("Warning: The data may be stale (serializable read from member " + header.memberId()
-                        + (header.revision() == 0 ? "" : " at revision " + header.revision())
-                        + ").")
+                ? Optional.of("Warning: No quorum has confirmed this data, so it may be stale.")
                 : Optional.empty();
     }
 

@@ -16,6 +16,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -33,7 +34,13 @@ final class PrefixPrinter {
 
     private static final String ROW_FORMAT = "%10s  %13s  %7s  %s";
 
+    /** The rows of a terminal, less those of the command and the next prompt. */
+    private static final int SCREEN_ROWS = 22;
+
+    private static final int MIN_PREFIXES = 4;
+
     private final EtcdAgentCtl ctl;
+    private final boolean fitsScreen;
     private final boolean atEarlierRevision;
     private final List<PrefixSizeView> prefixes = new ArrayList<>();
     private @Nullable DatabaseUsage usage;
@@ -41,10 +48,12 @@ final class PrefixPrinter {
     /**
      * Creates a printer for one response.
      *
+     * @param fitsScreen whether the smallest prefixes are merged if the output would not fit a screen
      * @param atEarlierRevision whether a revision was requested, so that later ones take a part of the space
      */
-    PrefixPrinter(EtcdAgentCtl ctl, boolean atEarlierRevision) {
+    PrefixPrinter(EtcdAgentCtl ctl, boolean fitsScreen, boolean atEarlierRevision) {
         this.ctl = ctl;
+        this.fitsScreen = fitsScreen;
         this.atEarlierRevision = atEarlierRevision;
     }
 
@@ -62,19 +71,45 @@ final class PrefixPrinter {
                     Notice.of("The agent is too old to measure the database for this etcd-agentctl.")
                             .withNext(NextStep.manual("Upgrade the agent, or use the etcd-agentctl on its host")));
         }
-        ctl.terminal().print(formatSummary(usage));
+        List<String> summary = formatSummary(usage);
+        List<String> limitation = usage.limitation() == null
+                ? List.of()
+                : Paragraph.wrap("Old revisions were not measured: " + usage.limitation() + ".", "    ", ctl.columns());
+        List<String> steps = NoticeLayout.formatNextSteps(
+                source.isFile() ? usage.next() : ctl.steps().apply(usage.next()), ctl.columns());
+        int freeRows = SCREEN_ROWS - summary.size() - limitation.size() - Paragraph.countRows(steps, ctl.columns());
+        while (fitsScreen
+                && prefixes.size() > MIN_PREFIXES
+                && Paragraph.countRows(formatTable(), ctl.columns()) > freeRows) {
+            mergeLastPrefixes();
+        }
+
+        ctl.terminal().print(summary);
         if (prefixes.isEmpty()) {
             source.reportNoKeys(ctl, prefix);
         } else {
             ctl.terminal().print(formatTable());
         }
-        if (usage.limitation() != null) {
-            Paragraph.wrap("Old revisions were not measured: " + usage.limitation() + ".", "    ", ctl.columns())
-                    .forEach(ctl.terminal()::printError);
-        }
-        List<NextStep> steps = source.isFile() ? usage.next() : ctl.steps().apply(usage.next());
-        ctl.terminal().print(NoticeLayout.formatNextSteps(steps, ctl.columns()));
+        limitation.forEach(ctl.terminal()::printError);
+        ctl.terminal().print(steps);
         return ExitCode.OK;
+    }
+
+    /** Replaces the smallest row, and the row of all other keys or else the next smallest, with their sum. */
+    private void mergeLastPrefixes() {
+        PrefixSizeView other = prefixes.stream()
+                .filter(row -> row.prefix().isEmpty())
+                .findFirst()
+                .orElse(prefixes.get(prefixes.size() - 1));
+        prefixes.remove(other);
+        PrefixSizeView smallest = prefixes.remove(prefixes.size() - 1);
+        Long old = other.oldRevisionBytes();
+        prefixes.add(new PrefixSizeView(
+                "",
+                true,
+                other.keys() + smallest.keys(),
+                other.bytes() + smallest.bytes(),
+                old == null ? null : old + Objects.requireNonNullElse(smallest.oldRevisionBytes(), 0L)));
     }
 
     private void collect(InspectLine line, ProgressLine progress) {

@@ -16,6 +16,7 @@ import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
@@ -118,8 +119,10 @@ final class ValuePrinter {
     private void printRaw(byte[] value) {
         if (!terminal.tty()) {
             terminal.out().writeBytes(value);
-        } else if (KeyFormat.isText(value)) {
-            printText(value);
+        } else if (KeyFormat.formatText(value)
+                .filter(text -> isUnchanged(text, value))
+                .isPresent()) {
+            printText(new String(value, StandardCharsets.UTF_8));
         } else {
             reportFailure(Notice.of("The value is not printable. Redirect the output to a file or a pipe."));
         }
@@ -137,25 +140,31 @@ final class ValuePrinter {
         }
         Optional<KubernetesObject> object = KubernetesObject.of(value);
         object.ifPresent(found -> terminal.printBuffered("  Kubernetes " + KeyPrinter.describe(found)));
-        if (KeyFormat.isText(value)) {
-            printText(value);
+        Optional<String> text = KeyFormat.formatText(value);
+        if (text.isPresent()) {
+            printText(text.get());
+            if (!isUnchanged(text.get(), value)) {
+                terminal.printBuffered("  (control characters are escaped)");
+            }
         } else if (object.isPresent() && !options.full) {
             decodeStep = toDecodeStep(key);
         } else if (options.full || value.length <= MAX_BINARY_BYTES_SHOWN) {
             terminal.printBuffered(KeyFormat.format(value));
+            terminal.printBuffered("  (binary, escaped)");
         } else {
             terminal.printBuffered(KeyFormat.format(Arrays.copyOf(value, MAX_BINARY_BYTES_SHOWN)));
             terminal.printBuffered(
-                    "  (truncated to " + MAX_BINARY_BYTES_SHOWN + " bytes; add --full to see the entire value)");
+                    "  (binary, escaped and cut at " + MAX_BINARY_BYTES_SHOWN + " bytes; add --full to see all of it)");
         }
     }
 
+    private static boolean isUnchanged(String text, byte[] value) {
+        return Arrays.equals(text.getBytes(StandardCharsets.UTF_8), value);
+    }
+
     /** Writes text that is known to be safe past the terminal's escaping, which would replace its line breaks. */
-    private void printText(byte[] text) {
-        terminal.out().writeBytes(text);
-        if (text.length == 0 || text[text.length - 1] != '\n') {
-            terminal.out().write('\n');
-        }
+    private void printText(String text) {
+        terminal.out().writeBytes((text.endsWith("\n") ? text : text + '\n').getBytes(StandardCharsets.UTF_8));
     }
 
     /** Keeps the options that select the host or the file, and the revision. */

@@ -4,6 +4,7 @@ import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.HexFormat;
+import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -43,11 +44,24 @@ public final class KeyFormat {
         return text.toString();
     }
 
-    /** Returns whether the bytes are UTF-8 with only printable characters, line feeds and tabs. */
-    public static boolean isText(byte[] bytes) {
+    /**
+     * Returns the bytes as text, or empty if they are not UTF-8 or have a NUL. Line feeds, tabs and backslashes are kept,
+     * and unprintable characters are escaped as by {@link #format}.
+     */
+    public static Optional<String> formatText(byte[] bytes) {
         String text = new String(bytes, StandardCharsets.UTF_8);
-        return text.codePoints().allMatch(codePoint -> codePoint == '\n' || codePoint == '\t' || isPrintable(codePoint))
-                && Arrays.equals(text.getBytes(StandardCharsets.UTF_8), bytes);
+        if (text.indexOf(0) >= 0 || !Arrays.equals(text.getBytes(StandardCharsets.UTF_8), bytes)) {
+            return Optional.empty();
+        }
+        StringBuilder safe = new StringBuilder(text.length());
+        text.codePoints().forEach(codePoint -> {
+            if (codePoint == '\n' || codePoint == '\t' || isPrintable(codePoint)) {
+                safe.appendCodePoint(codePoint);
+            } else {
+                safe.append(format(Character.toString(codePoint).getBytes(StandardCharsets.UTF_8)));
+            }
+        });
+        return Optional.of(safe.toString());
     }
 
     /** Returns the length of the UTF-8 sequence at the index, or 1 if the sequence is invalid. */

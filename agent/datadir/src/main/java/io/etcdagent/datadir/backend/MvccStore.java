@@ -298,6 +298,8 @@ public final class MvccStore {
      * @param databaseBytes the size that counts toward the quota, including free pages
      * @param liveBytes the size of all current keys and values, also outside the prefix
      * @param oldRevisionBytes the stored size of all overwritten and deleted entries, which a compaction frees
+     * @param slackBytes about what a defragmentation would gain in pages that etcd counts as in use, although a
+     *     compaction has left them partly empty
      * @param prefixes the parts of the prefix
      */
     public record Usage(
@@ -305,6 +307,7 @@ public final class MvccStore {
             long databaseBytes,
             long liveBytes,
             long oldRevisionBytes,
+            long slackBytes,
             List<PrefixSizes.Size> prefixes) {}
 
     /** Observes a long read. It may throw an unchecked exception to abort the read. */
@@ -325,8 +328,9 @@ public final class MvccStore {
     public Usage usage(OptionalLong requestedRevision, byte[] prefix, OptionalInt depth, Progress progress)
             throws IOException, CorruptionException {
         long revision = resolveRevision(requestedRevision);
+        AtomicLong slackBytes = new AtomicLong();
         UsageCounter counter = new UsageCounter(
-                visitor -> forEachEntryBackward(revision, visitor),
+                visitor -> slackBytes.set(forEachEntryBackward(revision, visitor)),
                 readCompaction().finishedRevision(),
                 progress);
         PrefixSizes sizes = new PrefixSizes(prefix, depth);
@@ -336,14 +340,26 @@ public final class MvccStore {
             counter.count(sizes);
         }
         long databaseBytes = file.meta().highWaterMark() * file.meta().pageSize();
-        return new Usage(revision, databaseBytes, totals.liveBytes(), totals.oldRevisionBytes(), sizes.split());
+        return new Usage(
+                revision,
+                databaseBytes,
+                totals.liveBytes(),
+                totals.oldRevisionBytes(),
+                slackBytes.get(),
+                sizes.split());
     }
 
-    /** Visits all entries up to a revision, newest first, without reading their values. */
-    private void forEachEntryBackward(long revision, Consumer<UsageCounter.Entry> visitor)
+    /**
+     * Visits all entries up to a revision, newest first, without reading their values.
+     *
+     * @return see {@link Usage#slackBytes}
+     */
+    private long forEachEntryBackward(long revision, Consumer<UsageCounter.Entry> visitor)
             throws IOException, CorruptionException {
+        PackedSize packed = new PackedSize(file.meta().pageSize());
         BoltFile.ElementVisitor reader = (page, index) -> {
             long storedBytes = Page.ELEMENT_BYTES + page.key(index).size() + page.valueLength(index);
+            packed.add(storedBytes);
             long bytesBeforeValue = countBytesBeforeValue(page.valueStart(index, MAX_FRAMING_BYTES));
             page.visit(index, page.valueStart(index, bytesBeforeValue), (key, start) -> {
                 if (mainRevision(key) <= revision && !isRevisionBump(key, start)) {
@@ -351,7 +367,8 @@ public final class MvccStore {
                 }
             });
         };
-        file.walk("key", BoltFile.Order.DESCENDING, reader, corruptions);
+        long bucketBytes = file.walk("key", BoltFile.Order.DESCENDING, reader, corruptions);
+        return Math.max(0, bucketBytes - packed.bytes());
     }
 
     /** Returns an upper bound for the offset of the value in an mvccpb.KeyValue, whose first field is the key. */

@@ -26,6 +26,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.function.Predicate;
+import java.util.stream.Collectors;
 
 /**
  * Decides what a database needs to stay within its quota: a compaction, a defragmentation, the clearing of NOSPACE, or
@@ -87,10 +88,21 @@ public final class SpacePlanner {
 
     /** The alarm blocks the lock that a defragmentation needs, so the one operation that clears it does everything. */
     private List<Step> planDuringAlarm(SpaceUsage usage, Etcdctl etcdctl, Supervisor supervisor) {
-        if (exceeds(usage.fileBytes() - usage.freeBytes() - usage.compactableBytes(), MAX_PERCENT_AFTER_ALARM)) {
-            return makeRoom(etcdctl, supervisor);
-        }
-        return List.of(hasLittleInUse() ? Steps.CLEAR_ALARM : COMPACT_AND_CLEAR_ALARM);
+        List<Step> steps = new ArrayList<>(
+                exceeds(usage.fileBytes() - usage.freeBytes() - usage.compactableBytes(), MAX_PERCENT_AFTER_ALARM)
+                        ? makeRoom(etcdctl, supervisor)
+                        : List.of(
+                                hasLittleInUse() || !exceeds(usage.compactableBytes(), 1)
+                                        ? Steps.CLEAR_ALARM
+                                        : COMPACT_AND_CLEAR_ALARM));
+        // The measured member need not be the one that is full.
+        String members = cluster.alarms().stream()
+                .map(alarm -> NextStep.sanitizeName(cluster.label(alarm.member())))
+                .distinct()
+                .sorted()
+                .collect(Collectors.joining(", "));
+        steps.set(0, steps.get(0).afterSentence("Writes are refused (alarm NOSPACE on " + members + ")."));
+        return steps;
     }
 
     private List<Step> planWithoutAlarm(SpaceUsage usage, Etcdctl etcdctl, Supervisor supervisor) {
@@ -109,7 +121,11 @@ public final class SpacePlanner {
                     "To discard the old revisions, unless clients still need them",
                     etcdctl.with("--command-timeout", "1h", "compact", "--physical", Long.toString(usage.revision()))));
         }
-        steps.addAll(defragment(voter -> compacts || (cluster.isLocal(voter) ? shrinks : isFragmented(voter))));
+        // All members have the same keys, so each file can shrink to the size of the measured one.
+        steps.addAll(defragment(voter -> compacts
+                || cluster.status(voter.id())
+                        .filter(status -> isWorthReclaiming(status.dbSize() - inUse, status.dbSize()))
+                        .isPresent()));
         if (exceeds(shrinks ? file - gain : file, NEAR_QUOTA_PERCENT)) {
             steps.addAll(
                     steps.isEmpty()

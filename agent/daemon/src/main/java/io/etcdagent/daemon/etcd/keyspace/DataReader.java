@@ -243,7 +243,8 @@ public final class DataReader {
             lines.writeHeader(scanner.header());
             UsageReader usage = new UsageReader(query, scanner, status, local, output, lines, nanoClock);
             if (!scanner.member().endpoint().equals(finder.find("").endpoint())) {
-                usage.readApi("the local member is not available, so another one was read");
+                usage.readApi("the local member is not available, so "
+                        + scanner.member().endpoint() + " was read");
             } else if (!readPermits.tryAcquire()) {
                 usage.readApi("the agent is busy with other reads");
             } else {

@@ -110,7 +110,7 @@ final class UsageReader {
                         usage.liveBytes(),
                         usage.oldRevisionBytes(),
                         null,
-                        planSteps(usage.liveBytes(), usage.oldRevisionBytes())),
+                        planSteps(usage.liveBytes(), usage.oldRevisionBytes(), usage.slackBytes())),
                 usage.prefixes());
     }
 
@@ -143,7 +143,7 @@ final class UsageReader {
         boolean hasAllKeys = query.prefix().length == 0;
         // Whatever else is in use may be old revisions.
         List<NextStep> steps =
-                hasAllKeys ? planSteps(liveBytes[0], Math.max(0, bytesInUse() - liveBytes[0])) : List.of();
+                hasAllKeys ? planSteps(liveBytes[0], Math.max(0, bytesInUse() - liveBytes[0]), 0) : List.of();
         write(
                 new DatabaseUsage(
                         status.dbSize(), quotaBytes(), hasAllKeys ? liveBytes[0] : null, null, limitation, steps),
@@ -164,16 +164,12 @@ final class UsageReader {
     }
 
     /** The sizes at an earlier revision do not say what is needed now. */
-    private List<NextStep> planSteps(long liveBytes, long oldRevisionBytes) {
+    private List<NextStep> planSteps(long liveBytes, long oldRevisionBytes, long slackBytes) {
+        long freeBytes = Math.min(status.dbSize(), status.dbSize() - bytesInUse() + slackBytes);
         return query.revision() != 0
                 ? List.of()
                 : local.advisor()
-                        .spaceSteps(new SpaceUsage(
-                                status.dbSize(),
-                                liveBytes,
-                                oldRevisionBytes,
-                                status.dbSize() - bytesInUse(),
-                                revision));
+                        .spaceSteps(new SpaceUsage(status.dbSize(), liveBytes, oldRevisionBytes, freeBytes, revision));
     }
 
     /** etcd 3.3 does not report the size in use. */

@@ -6,7 +6,7 @@ package io.etcdagent.daemon.etcd.model;
  * @param fileBytes the size that etcd compares with its quota
  * @param liveBytes the current keys and values of the whole database
  * @param oldRevisionBytes what a compaction at {@code revision} would discard
- * @param freeBytes the free pages, which a defragmentation releases
+ * @param freeBytes what a defragmentation releases: the free pages and, if it is known, the slack in the others
  * @param revision the revision that was measured
  */
 public record SpaceUsage(long fileBytes, long liveBytes, long oldRevisionBytes, long freeBytes, long revision) {

@@ -238,6 +238,7 @@ public final class ClearAlarmOperation extends Operation {
         }
         // Only warn here. Compaction reduces the required space, so the gate is enforced after the compaction.
         Gate.failed(members.stream()
+                        .filter(member -> !fitsQuota(member.status().orElseThrow()))
                         .map(member -> checkDiskSpace(member, cluster))
                         .toList())
                 .forEach(gate -> run.reportProgress(
@@ -349,9 +350,7 @@ public final class ClearAlarmOperation extends Operation {
         long sizeAfter;
         try {
             awaitCompacted(member);
-            // Another member may serve its metrics only locally, which must not prevent the repair of an outage.
-            boolean sendingSnapshot =
-                    storage.sendingSnapshot().apply(member.endpoint()).orElse(false);
+            boolean sendingSnapshot = !awaitNoSnapshot(member, label, status.fullScanTimeout());
             // Waiting can take minutes, during which another member may have failed.
             ClusterView cluster = recheckGates(defragmentedCount);
             MemberObservation compactedMember = cluster.observation(
@@ -392,7 +391,7 @@ public final class ClearAlarmOperation extends Operation {
     private boolean skipIfNeeded(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
         boolean hasFreePages = hasHeadroom(status.dbSizeInUse(), status.dbSize());
-        boolean fitsQuota = quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
+        boolean fitsQuota = fitsQuota(status);
         boolean unnecessary =
                 diskSpace.passed() ? fitsQuota && !hasFreePages : fitsQuota || (quota.isEmpty() && !hasFreePages);
         if (unnecessary) {
@@ -402,6 +401,10 @@ public final class ClearAlarmOperation extends Operation {
             diskSpaceFailures.add(diskSpace);
         }
         return unnecessary || !diskSpace.passed();
+    }
+
+    private boolean fitsQuota(MemberStatus status) {
+        return quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
     }
 
     private static boolean hasHeadroom(long size, long limit) {
@@ -419,6 +422,23 @@ public final class ClearAlarmOperation extends Operation {
             long inUse = member.status(CALL_TIMEOUT).dbSizeInUse();
             return previousInUse.getAndSet(inUse) == inUse;
         });
+    }
+
+    /**
+     * Waits until the member sends no snapshot, such as for a scheduled backup, and returns whether it does not. A
+     * defragmentation would block the member until the snapshot ends.
+     */
+    private boolean awaitNoSnapshot(EtcdConnection member, String label, Duration timeout) throws InterruptedException {
+        if (!isSendingSnapshot(member)) {
+            return true;
+        }
+        run.reportProgress("waiting until " + label + " has sent a snapshot");
+        return run.poller(COMPACTION_POLL_INTERVAL).await(run.time().after(timeout), () -> !isSendingSnapshot(member));
+    }
+
+    /** Another member may serve its metrics only locally, which must not prevent the repair of an outage. */
+    private boolean isSendingSnapshot(EtcdConnection member) {
+        return storage.sendingSnapshot().apply(member.endpoint()).orElse(false);
     }
 
     private void awaitAllHealthy(String label, Optional<String> error)
@@ -483,8 +503,11 @@ public final class ClearAlarmOperation extends Operation {
         }
         long sizeAfter = totalSize(cluster);
         Notice notice = Notice.of("The alarm was cleared. All members accept writes again.")
-                .withDetail("The database files shrank from " + FileSize.format(sizeBefore) + " to "
-                        + FileSize.format(sizeAfter) + " in total.")
+                .withDetail(
+                        sizeAfter < sizeBefore
+                                ? "The database files shrank from " + FileSize.format(sizeBefore) + " to "
+                                        + FileSize.format(sizeAfter) + " in total."
+                                : "The database files fit the quota as they are.")
                 .withDetail(describeHistory())
                 .withDetail(
                         "To prevent a recurrence, check --auto-compaction-retention. If the files are still close to the quota, delete keys or raise the quota.");

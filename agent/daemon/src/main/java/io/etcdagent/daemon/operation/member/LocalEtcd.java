@@ -19,7 +19,6 @@ import io.etcdagent.protocol.Action.Etcdctl;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.Function;
 import java.util.function.Supplier;
 
 /** The etcd member on this host: its unit, client endpoint, configuration and identity. */
@@ -29,7 +28,7 @@ public final class LocalEtcd {
     private final EtcdConnections connections;
     private final Supplier<URI> endpoint;
     private final Supplier<List<URI>> listenUrls;
-    private final Function<List<URI>, Etcdctl> etcdctl;
+    private final EtcdctlFactory etcdctl;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
@@ -42,7 +41,7 @@ public final class LocalEtcd {
             EtcdConnections connections,
             Supplier<URI> endpoint,
             Supplier<List<URI>> listenUrls,
-            Function<List<URI>, Etcdctl> etcdctl,
+            EtcdctlFactory etcdctl,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
             Supplier<Optional<ConfiguredMember>> configuredMember,
@@ -86,7 +85,7 @@ public final class LocalEtcd {
 
     /** Returns an etcdctl command for one endpoint, or else for the voters that served at the last check. */
     public Etcdctl etcdctl(Optional<URI> memberEndpoint) {
-        return etcdctl.apply(memberEndpoint.map(List::of).orElseGet(latestView()::servingEndpoints));
+        return etcdctl.create(memberEndpoint.map(List::of).orElseGet(latestView()::servingEndpoints));
     }
 
     /** Returns an etcdctl command for just one serving voter, which keeps it short. */

@@ -126,6 +126,14 @@ class SpacePlannerTest {
     }
 
     @Test
+    void plan_halfEmptyPagesThatEtcdCountsAsInUse_defragmentsAll() {
+        SpaceUsage usage = new SpaceUsage(900 * MIB, 400 * MIB, 0, 400 * MIB, 167);
+
+        assertEquals(
+                List.of(DEFRAGMENT_ALL), new Database(Database.of(3, 900, 0, 0).cluster(), usage).plan());
+    }
+
+    @Test
     void plan_liveDataFillsQuota_deletesKeysOrRaisesIt() {
         assertEquals(
                 List.of(DELETE, "etcd-agentctl rolling-restart", PREFIXES),

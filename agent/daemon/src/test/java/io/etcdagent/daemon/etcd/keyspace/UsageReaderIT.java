@@ -261,6 +261,26 @@ class UsageReaderIT {
     }
 
     @Test
+    void read_compactionHasLeftPagesHalfEmpty_predictsWhatDefragmentationGains() throws Exception {
+        writer.fill("/b/", 20_000, 400);
+        for (int i = 0; i < 20_000; i += 2) {
+            writer.put("/b/%06d".formatted(i), "");
+        }
+        etcd.compact(writer.flush(), TIMEOUT);
+        long slackBytes = readAfter(TIMEOUT, () -> {}).slackBytes();
+        // etcd counts freed pages only at a later commit.
+        writer.delete("/b/000000".getBytes(UTF_8));
+        writer.delete("/b/000002".getBytes(UTF_8));
+        long inUse = etcd.status(TIMEOUT).dbSizeInUse();
+
+        etcd.defragment(TIMEOUT);
+
+        assertTrue(slackBytes > 2 << 20, () -> slackBytes + " bytes");
+        assertEquals(inUse - slackBytes, etcd.status(TIMEOUT).dbSize(), inUse / 20.0);
+        assertEquals(0, readAfter(TIMEOUT, () -> {}).slackBytes(), inUse / 20.0);
+    }
+
+    @Test
     void read_defragmentationMeanwhile_waitsOnlyUntilTheReadEnds() throws Exception {
         FutureTask<Boolean> defragmentation = new FutureTask<>(() -> {
             etcd.defragment(TIMEOUT);
