@@ -120,10 +120,10 @@ final class FailureGoldenIT {
             cluster.comment("Only etcd-1 is running.");
             // These commands block until they time out, so run them concurrently. The agent serves at most three data
             // reads at a time.
-            cluster.runConcurrently(
-                    survivor, "health", "health -o classic", "lock", "alarms list", "keys", "prefixes", "leases");
+            cluster.runConcurrently(survivor, "health", "health -o classic", "lock", "alarms list", "keys", "leases");
             cluster.runConcurrently(survivor, "rollout status", "rollout watch", "users", "roles", "get /app/config");
             cluster.run(survivor, "get /app/config --consistency=s");
+            cluster.run(survivor, "prefixes /app/");
             cluster.run(survivor, "accept-rollback");
             cluster.run(survivor, "restart");
             cluster.run(cluster.node(3), "recover --dry-run");

@@ -74,7 +74,7 @@ final class Normalizer implements UnaryOperator<String> {
         // The revision columns of keys, watch and tables vary, because the agents also write to etcd.
         addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +[-?] )", "%10s  %10s".formatted("<n>", "<n>"));
         addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));
-        addRule("(quota: |^<size>: )\\S+ live, \\S+ old revisions, \\S+", "$1<n> live, <n> old revisions, <n>");
+        addRule("(quota: )\\S+ live, \\S+ old revisions, \\S+", "$1<n> live, <n> old revisions, <n>");
         addRule("(?m)(?<=  )/etcd-agent/.*$", "<agent-keys>");
         // The members in a database file are ordered by their IDs, which differ between runs.
         addRule("members: etcd-\\d(, etcd-\\d)+", "members: <members>");
