@@ -36,8 +36,8 @@ class PrefixSizesTest {
     void split_manyLargePrefixes_keepsTheLargestAndTheirRest() {
         PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
         for (int i = 1; i <= 30; i++) {
-            sizes.addKey(bytes("/registry/" + i + "/a"), i * i * 100L);
-            sizes.addKey(bytes("/registry/" + i + "/b"), i * i * 100L);
+            sizes.addKey(bytes("/registry/" + i + "/a"), 100L * i * i);
+            sizes.addKey(bytes("/registry/" + i + "/b"), 100L * i * i);
         }
 
         List<String> parts = describe(sizes);
