@@ -229,13 +229,16 @@ final class ClearAlarmIT {
             Await.until(
                     "the operation waits",
                     TIMEOUT,
-                    () -> agent.client().operation(operation.get()).message().contains("has sent a snapshot"));
+                    () -> agent.client()
+                            .operation(Objects.requireNonNull(operation.get()))
+                            .message()
+                            .contains("has sent a snapshot"));
             throw new IOException("aborted");
         };
 
         assertThrows(IOException.class, () -> member().snapshot(stalled, TIMEOUT, TIMEOUT));
 
-        OperationView result = agent.awaitResult(operation.get());
+        OperationView result = agent.awaitResult(Objects.requireNonNull(operation.get()));
         assertEquals(OperationState.SUCCEEDED, result.state(), result.message());
     }
 

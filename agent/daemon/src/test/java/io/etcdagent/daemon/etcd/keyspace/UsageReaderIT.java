@@ -276,8 +276,9 @@ class UsageReaderIT {
         etcd.defragment(TIMEOUT);
 
         assertTrue(slackBytes > 2 << 20, () -> slackBytes + " bytes");
-        assertEquals(inUse - slackBytes, etcd.status(TIMEOUT).dbSize(), inUse / 20.0);
-        assertEquals(0, readAfter(TIMEOUT, () -> {}).slackBytes(), inUse / 20.0);
+        assertEquals(
+                (double) (inUse - slackBytes), (double) etcd.status(TIMEOUT).dbSize(), inUse / 20.0);
+        assertTrue(readAfter(TIMEOUT, () -> {}).slackBytes() < inUse / 20);
     }
 
     @Test
@@ -292,7 +293,9 @@ class UsageReaderIT {
             Await.until(
                     "etcd defragments",
                     TIMEOUT,
-                    () -> MemberFiles.listNames(file.getParent(), Pattern.compile("db\\.tmp.*"))
+                    () -> MemberFiles.listNames(
+                                            MemberFiles.snapDirectory(member.dataDirectory()),
+                                            Pattern.compile("db\\.tmp.*"))
                                     .size()
                             == 1);
         }));
