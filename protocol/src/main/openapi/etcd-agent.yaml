@@ -2123,7 +2123,7 @@ components:
       properties:
         databaseBytes: { type: integer, format: int64, description: The size that counts toward the quota. }
         quotaBytes: { type: integer, format: int64, description: Absent if the quota is unknown or disabled. }
-        liveBytes: { type: integer, format: int64, description: The size of all current keys and values. Absent if only a prefix was read. }
+        liveBytes: { type: integer, format: int64, description: The size of all current keys and values. Absent if not all were read. }
         oldRevisionBytes: { type: integer, format: int64, description: The stored size of what a compaction would free. Absent if it was not measured. }
         limitation: { type: string, description: Why old revisions were not measured. }
         next: { type: array, items: { $ref: "#/components/schemas/NextStep" }, description: "The steps that free space, if that is needed." }

@@ -101,7 +101,7 @@ public record InspectLine(
      *
      * @param databaseBytes the size that counts toward the quota
      * @param quotaBytes null if the quota is unknown or disabled
-     * @param liveBytes the size of all current keys and values, or null if only a prefix was read
+     * @param liveBytes the size of all current keys and values, or null if not all were read
      * @param oldRevisionBytes the stored size of what a compaction would free, or null if it was not measured
      * @param limitation why old revisions were not measured
      * @param next the steps that free space, if that is needed

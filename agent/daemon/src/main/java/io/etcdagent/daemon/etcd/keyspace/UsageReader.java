@@ -134,19 +134,22 @@ final class UsageReader {
     void readApi(String limitation) throws EtcdException, ClientDisconnectedException {
         PrefixSizes sizes = new PrefixSizes(query.prefix(), query.depth());
         long[] liveBytes = {0};
+        boolean[] hasAllValues = {true};
         scanner.scan((key, hasValue) -> {
             long bytes = (long) key.key().length + key.value().size();
             sizes.addKey(key.key(), bytes);
             liveBytes[0] += bytes;
+            hasAllValues[0] &= hasValue;
             reportProgress(liveBytes[0]);
         });
-        boolean hasAllKeys = query.prefix().length == 0;
+        boolean hasAllKeys = query.prefix().length == 0 && hasAllValues[0];
+        String missing = limitation + (hasAllValues[0] ? "" : ". Values over the agent's size limit were not counted");
         // Whatever else is in use may be old revisions.
         List<NextStep> steps =
                 hasAllKeys ? planSteps(liveBytes[0], Math.max(0, bytesInUse() - liveBytes[0]), 0) : List.of();
         write(
                 new DatabaseUsage(
-                        status.dbSize(), quotaBytes(), hasAllKeys ? liveBytes[0] : null, null, limitation, steps),
+                        status.dbSize(), quotaBytes(), hasAllKeys ? liveBytes[0] : null, null, missing, steps),
                 sizes.split());
     }
 
