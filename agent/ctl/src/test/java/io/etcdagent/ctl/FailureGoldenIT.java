@@ -124,6 +124,7 @@ final class FailureGoldenIT {
             cluster.runConcurrently(survivor, "rollout status", "rollout watch", "users", "roles", "get /app/config");
             cluster.run(survivor, "get /app/config --consistency=s");
             cluster.run(survivor, "prefixes /app/");
+            cluster.run(cluster.node(3), "backup now");
             cluster.run(survivor, "accept-rollback");
             cluster.run(survivor, "restart");
             cluster.run(cluster.node(3), "recover --dry-run");

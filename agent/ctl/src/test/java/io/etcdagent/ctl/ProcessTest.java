@@ -118,7 +118,7 @@ Next:
         });
         Process process = start(Redirect.PIPE, "keys");
         try (BufferedReader out = process.inputReader(StandardCharsets.UTF_8)) {
-            assertTrue(String.valueOf(out.readLine()).contains("MODIFIED"));
+            assertTrue(String.valueOf(out.readLine()).contains("SIZE  KEY"));
             assertTrue(String.valueOf(out.readLine()).endsWith("/a"));
         }
         assertExits(0, "", process);
