@@ -1133,6 +1133,7 @@ class AdviceSimulationTest {
             host.powerOff();
             cluster.shell.run(cluster.host2, "etcdctl member remove " + id);
             host.powerOn();
+            cluster.fixture.await("the host is up", host::isAgentResponsive);
             cluster.fixture.settle();
             assertEquals(
                     OperationState.FAILED,
