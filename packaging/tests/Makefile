@@ -28,7 +28,7 @@ long_cpu := packages image image-trixie image-bullseye image-kubelet image-patro
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long guard debian runbook remote maintenance history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence causes quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
-    five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.7
+    five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
 # These jobs run five or more JVM agents.
 long_alone := double-failures quickstart-long
 
@@ -143,8 +143,8 @@ integration-long: build etcd-3.5 promtool generator
 	$(job) java 45 with_generator with_promtool with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT' $(only_long)
 integration-3.4: build etcd-3.4 promtool
 	$(job) java 45 on_latest_jdk with_promtool with_etcd 3.4 java_tests '*IT' $(with_extra)
-readers-3.7: build etcd-3.7
-	$(job) java 8 with_etcd 3.7 java_tests MvccStoreIT,WalReaderIT,DataReaderIT $(with_long)
+readers-3.6 readers-3.7: readers-%: build etcd-%
+	$(job) java 8 with_etcd $* java_tests MvccStoreIT,WalReaderIT,DataReaderIT,UsageReaderIT $(with_long)
 faults: build etcd-3.5
 	$(job) java 40 with_etcd 3.5 java_tests FaultMatrixIT $(with_extra) -Dfaults=all
 double-failures: build etcd-3.5
