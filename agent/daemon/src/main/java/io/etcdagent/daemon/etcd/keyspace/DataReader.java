@@ -90,7 +90,8 @@ public final class DataReader {
     public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
 
     /**
-     * Measures what takes the space. A member without a leader is read as if {@code stale} were set. See {@link KeysQuery} for the other parameters.
+     * Measures what takes the space. A member without a leader is read as if {@code stale} were set. See {@link
+     * KeysQuery} for the other parameters.
      *
      * @param depth the level below the prefix at which to split, or empty to descend to where the bytes are
      */
@@ -232,7 +233,7 @@ public final class DataReader {
     void prefixes(PrefixesQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         PageRequest range = prefixRange(query.prefix(), query.revision(), true, false);
-        // What fills a member is worth knowing most when the cluster is in trouble.
+        // A member without a leader is read anyway, because the sizes are also needed during an outage.
         EtcdFailover.Call<KeyScanner> opener = (member, timeout) -> {
             boolean stale = query.stale() || member.status(timeout).leader().isNone();
             return openerOf(prefixRange(query.prefix(), query.revision(), stale, false), output)

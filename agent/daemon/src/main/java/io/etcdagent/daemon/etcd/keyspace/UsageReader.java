@@ -146,7 +146,7 @@ final class UsageReader {
         String missing = limitation + (hasAllValues[0] ? "" : ". Values over the agent's size limit were not counted");
         // Whatever else is in use may be old revisions.
         List<NextStep> steps =
-                hasAllKeys ? planSteps(liveBytes[0], Math.max(0, bytesInUse() - liveBytes[0]), 0) : List.of();
+                hasAllKeys ? planSteps(liveBytes[0], Math.max(0, status.maxBytesInUse() - liveBytes[0]), 0) : List.of();
         write(
                 new DatabaseUsage(
                         status.dbSize(), quotaBytes(), hasAllKeys ? liveBytes[0] : null, null, missing, steps),
@@ -168,16 +168,11 @@ final class UsageReader {
 
     /** The sizes at an earlier revision do not say what is needed now. */
     private List<NextStep> planSteps(long liveBytes, long oldRevisionBytes, long slackBytes) {
-        long freeBytes = Math.min(status.dbSize(), status.dbSize() - bytesInUse() + slackBytes);
+        long freeBytes = Math.min(status.dbSize(), status.dbSize() - status.maxBytesInUse() + slackBytes);
         return query.revision() != 0
                 ? List.of()
                 : local.advisor()
                         .spaceSteps(new SpaceUsage(status.dbSize(), liveBytes, oldRevisionBytes, freeBytes, revision));
-    }
-
-    /** etcd 3.3 does not report the size in use. */
-    private long bytesInUse() {
-        return status.dbSizeInUse() > 0 ? status.dbSizeInUse() : status.dbSize();
     }
 
     private @Nullable Long quotaBytes() {

@@ -103,12 +103,17 @@ public record MemberStatus(
         return Duration.ofMinutes(2).plusSeconds(dbSize / (4L << 20));
     }
 
+    /** Returns the size in use, or the whole size for etcd 3.3, which does not report the former. */
+    public long maxBytesInUse() {
+        return dbSizeInUse > 0 ? dbSizeInUse : dbSize;
+    }
+
     /**
      * Returns the free disk space needed for defragmentation: a copy of the pages in use, 10% for bbolt's incremental
-     * file growth, and one WAL segment. etcd 3.3 does not report the size in use.
+     * file growth, and one WAL segment.
      */
     public long defragmentSpaceBytes() {
-        long inUse = dbSizeInUse > 0 ? dbSizeInUse : dbSize;
+        long inUse = maxBytesInUse();
         return inUse + inUse / 10 + WAL_SEGMENT_BYTES;
     }
 
