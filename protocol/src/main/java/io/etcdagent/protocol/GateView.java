@@ -107,9 +107,11 @@ public record GateView(
 
     /** Returns the result for a request that can override only the named gates. Any other failure is hard for it. */
     public GateView overridableOnlyIfIn(Collection<String> names) {
-        return passed || names.contains(name)
-                ? this
-                : new GateView(name, true, false, evidence, remedy, next, false, retryWith, causedBy, loss, skipped);
+        if (passed || names.contains(name)) {
+            return this;
+        }
+        RetryOption retry = retryWith != null && retryWith.option().equals(RetryOption.OVERRIDE) ? null : retryWith;
+        return new GateView(name, true, false, evidence, remedy, next, false, retry, causedBy, loss, skipped);
     }
 
     public boolean is(GateId id) {

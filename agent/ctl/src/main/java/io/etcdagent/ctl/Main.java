@@ -12,7 +12,7 @@ import io.etcdagent.ctl.core.AgentOptions;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
-import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.data.AuthCommands;
@@ -33,26 +33,22 @@ import io.etcdagent.ctl.status.GatesCommand;
 import io.etcdagent.ctl.status.HealthCommands;
 import io.etcdagent.ctl.status.HealthCommands.HealthCommand;
 import io.etcdagent.ctl.status.HistoryCommand;
-import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.StandardOutput;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblemException;
-import io.etcdagent.protocol.client.AgentUnreachableException;
-import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.client.StdioBridge;
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
 import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.InvalidPathException;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
@@ -67,6 +63,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import picocli.AutoComplete;
@@ -104,8 +101,10 @@ public final class Main {
     private static final List<String> EVERYDAY_COMMANDS = List.of(
             "health",
             "members",
+            "history",
             "keys",
             "get",
+            "prefixes",
             "rolling-restart",
             "restart",
             "stop",
@@ -117,9 +116,8 @@ public final class Main {
 
     private static final List<String> EVERYDAY_OPTIONS = List.of("--host", "--output");
 
-    private static final int BAD_REQUEST = 400;
-    private static final int FORBIDDEN = 403;
-    private static final String ERROR_PREFIX = "etcd-agentctl: ";
+    /** Matches {@code -o json} in any of its spellings, in arguments that are each enclosed in line feeds. */
+    private static final Pattern JSON_OPTION = Pattern.compile("\n(-y?o|--output)[=\n]?(?i:json)\n");
 
     private final EtcdAgentCtl ctl;
 
@@ -139,7 +137,7 @@ public final class Main {
         int code = run(terminal, System.getenv(), InstantSource.system(), arguments);
         terminal.out().flush();
         Optional<String> writeError = output.writeError();
-        writeError.ifPresent(reason -> terminal.printError(ERROR_PREFIX + "The output is incomplete: " + reason));
+        writeError.ifPresent(reason -> terminal.printError(Failure.PREFIX + "The output is incomplete: " + reason));
         System.exit(writeError.isPresent() ? ExitCode.FAILED.code() : code);
     }
 
@@ -218,7 +216,8 @@ public final class Main {
     static final class CompletionCommand implements Subcommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) {
+        public ExitCode run(EtcdAgentCtl ctl) throws CommandException {
+            requireText(ctl);
             CommandLine root = buildCommandTree(ctl);
             ctl.terminal().out().println(AutoComplete.bash(root.getCommandName(), root));
             return ExitCode.OK;
@@ -238,7 +237,8 @@ public final class Main {
         private boolean all;
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) {
+        public ExitCode run(EtcdAgentCtl ctl) throws CommandException {
+            requireText(ctl);
             CommandLine command = buildCommandTree(ctl);
             if (!all) {
                 useEverydayHelp(command);
@@ -246,7 +246,7 @@ public final class Main {
             for (String name : names) {
                 CommandLine subcommand = command.getSubcommands().get(name);
                 if (subcommand == null) {
-                    return new Main(ctl).report(new UnmatchedArgumentException(command, List.of(name)), List.of());
+                    return ctl.report(toFailure(new UnmatchedArgumentException(command, List.of(name)), List.of()));
                 }
                 command = subcommand;
             }
@@ -260,8 +260,15 @@ public final class Main {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) {
-            ctl.terminal().print(List.of(new EtcdAgentCtl.VersionProvider().getVersion()));
-            return ExitCode.OK;
+            return ctl.print(
+                    Notice.of(new EtcdAgentCtl.VersionProvider().getVersion()[0]),
+                    version -> List.of(version.summary()));
+        }
+    }
+
+    private static void requireText(EtcdAgentCtl ctl) throws CommandException {
+        if (ctl.isJson()) {
+            throw CommandException.usage("This command prints only text, so it cannot be used with -o json.");
         }
     }
 
@@ -289,8 +296,7 @@ public final class Main {
                 .setOut(new PrintWriter(ctl.terminal().out(), true, StandardCharsets.UTF_8))
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
                 .setExecutionStrategy(this::execute)
-                .setParameterExceptionHandler(
-                        (e, arguments) -> report(e, List.of(arguments)).code());
+                .setParameterExceptionHandler(this::reportUsageError);
     }
 
     /** Adds the gates that can be overridden to the help of the command, if it starts an operation. */
@@ -330,7 +336,7 @@ public final class Main {
     }
 
     private static String formatEverydayCommands() {
-        StringBuilder lines = new StringBuilder("\nEveryday commands:\n");
+        StringBuilder lines = new StringBuilder("Everyday commands:\n");
         for (String name : EVERYDAY_COMMANDS) {
             // The root may have only the commands that are among the arguments.
             Object command = Objects.requireNonNull(COMMANDS.get(name)).get();
@@ -382,7 +388,7 @@ public final class Main {
         if (help != null) {
             return help;
         }
-        if (!parseResult.hasSubcommand()) {
+        if (!parseResult.hasSubcommand() && !ctl.isJson()) {
             // Print the help text, but exit with a usage error so that scripts detect the missing command.
             CommandLine root = parseResult.commandSpec().commandLine();
             root.usage(root.getOut());
@@ -394,6 +400,12 @@ public final class Main {
         if (!(commandLine.getCommand() instanceof Subcommand command)) {
             throw new ParameterException(commandLine, "Missing required subcommand");
         }
+        ExitCode code = execute(command, commandLine);
+        ctl.finish();
+        return code.code();
+    }
+
+    private ExitCode execute(Subcommand command, CommandLine commandLine) {
         try {
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC && !(command instanceof HealthCommand)) {
                 throw CommandException.usage("-o classic is supported only by the health command.");
@@ -401,34 +413,56 @@ public final class Main {
             if (command.worksOnAnyMember()) {
                 ctl.selectResponding();
             }
-            return command.run(ctl).code();
+            return command.run(ctl);
         } catch (CommandException.AgentFailed e) {
-            return report(e.failure(), command, ctl.steps(e.host())).code();
+            return ctl.report(toFailure(e.failure(), command, ctl.steps(e.host())));
         } catch (CommandException e) {
-            return report(e, commandLine).code();
+            if (e.exitCode() == ExitCode.USAGE && e.notice().next().isEmpty()) {
+                return ctl.report(usageError(e.notice(), commandLine));
+            }
+            return e.exitCode() == ExitCode.OK ? ExitCode.OK : ctl.report(Failure.of(e));
         } catch (AgentException e) {
-            return report(e, command, ctl.steps()).code();
+            return ctl.report(toFailure(e, command, ctl.steps()));
+        } catch (InvalidPathException e) {
+            return ctl.report(usageError(Notice.of("'" + e.getInput() + "' is not a valid file name."), commandLine));
         } catch (Exception e) {
             StringWriter trace = new StringWriter();
             e.printStackTrace(new PrintWriter(trace));
-            printError(new Notice(
-                    "Internal error. Please report this bug with the following stack trace.",
-                    trace.toString().lines().toList(),
-                    List.of()));
-            return ExitCode.FAILED.code();
+            return ctl.report(Failure.of(
+                    ExitCode.FAILED,
+                    new Notice(
+                            "Internal error. Please report this bug with the following stack trace.",
+                            trace.toString().lines().toList(),
+                            List.of())));
         }
     }
 
-    private ExitCode report(ParameterException e, List<String> arguments) {
+    private int reportUsageError(ParameterException e, String[] arguments) {
+        // The parser stops at the first error, and so may not have reached the option.
+        String options = Stream.of(arguments)
+                .takeWhile(argument -> !argument.equals("--"))
+                .collect(Collectors.joining("\n", "\n", "\n"));
+        if (JSON_OPTION.matcher(options).find()) {
+            ctl.format = EtcdAgentCtl.OutputFormat.JSON;
+        }
+        ExitCode code = ctl.report(toFailure(e, List.of(arguments)));
+        ctl.finish();
+        return code.code();
+    }
+
+    private static Failure toFailure(ParameterException e, List<String> arguments) {
         CommandLine commandLine = e.getCommandLine();
         int separator = arguments.indexOf("--");
         if (commandLine.getCommand() instanceof RolloutCommands.RollingRestartCommand
                 && separator >= 0
                 && separator < arguments.size() - 1) {
-            printError(suggestRestartWithCommand(arguments, separator));
-            return ExitCode.USAGE;
+            return Failure.of(ExitCode.USAGE, suggestRestartWithCommand(arguments, separator));
         }
-        Set<String> subcommands = commandLine.getSubcommands().keySet();
+        List<String> subcommands = commandLine.getSubcommands().entrySet().stream()
+                .filter(command ->
+                        !command.getValue().getCommandSpec().usageMessage().hidden())
+                .map(Map.Entry::getKey)
+                .toList();
         Notice notice = Notice.of(String.valueOf(e.getMessage()));
         if (e instanceof UnmatchedArgumentException unmatched) {
             String argument = "'" + unmatched.getUnmatched().get(0) + "'";
@@ -442,14 +476,13 @@ public final class Main {
                 notice = Notice.of("Unexpected argument: " + argument);
             } else {
                 notice = Notice.of("Unknown subcommand: " + argument);
-                suggestions = List.copyOf(subcommands);
+                suggestions = subcommands;
             }
             if (!suggestions.isEmpty()) {
                 notice = notice.withDetail("Possible matches: " + String.join(", ", suggestions));
             }
         }
-        printError(withHelpStep(notice, commandLine));
-        return ExitCode.USAGE;
+        return usageError(notice, commandLine);
     }
 
     /**
@@ -471,6 +504,9 @@ public final class Main {
         if (word.equals("status")) {
             return List.of("health");
         }
+        if (word.equals("reboot")) {
+            return List.of("restart --reboot", "rolling-restart --reboot");
+        }
         return commands.stream()
                 .filter(command -> (word.length() > 2 && command.startsWith(word)) || isOneSlipAway(word, command))
                 .toList();
@@ -489,84 +525,17 @@ public final class Main {
         return typedRest.equals(meantRest) || typedRest.equals(meant) || typed.equals(meantRest);
     }
 
-    private ExitCode report(CommandException e, CommandLine commandLine) {
-        switch (e.exitCode()) {
-            case OK -> {}
-            case REFUSED -> printRefusal(e.notice(), e.gates());
-            case USAGE -> printError(e.notice().next().isEmpty() ? withHelpStep(e.notice(), commandLine) : e.notice());
-            default -> printError(e.notice());
-        }
-        return e.exitCode();
+    private Failure toFailure(AgentException e, Subcommand command, RemoteSteps steps) {
+        Failure failure = Failure.of(e, steps);
+        Notice notice = failure.notice()
+                .withNext(steps.apply(command.nextStep(e).stream().toList()));
+        return failure.withNotice(ctl.withRetryStep(notice, failure.gates()));
     }
 
-    private ExitCode report(AgentException e, Subcommand command, RemoteSteps steps) {
-        Notice notice = toNotice(e);
-        notice = command.nextStep(e).map(notice::withNext).orElse(notice);
-        if (!(e instanceof AgentUnreachableException unreachable)
-                || unreachable.reason().isOnAgentHost()) {
-            notice = steps.apply(notice);
-        }
-        if (e instanceof AgentUnreachableException failure
-                && failure.reason() == AgentUnreachableException.Reason.SOCKET_MISSING
-                && steps.origin().address().isEmpty()) {
-            notice = notice.withDetail("If etcd runs on other hosts, use --host ssh://HOST.");
-        }
-        if (isDenied(e)
-                && steps.origin()
-                        .address()
-                        .filter(address -> address.startsWith(SshTransport.SCHEME))
-                        .isPresent()) {
-            notice = notice.withDetail("Over SSH, sudo is used if it allows this without a password: etcd-agentctl "
-                    + StdioBridge.COMMAND);
-        }
-        if (!(e instanceof AgentProblemException problem)) {
-            printError(notice);
-            return ExitCode.UNREACHABLE;
-        }
-        if (!problem.gates().isEmpty()) {
-            printRefusal(ctl.withRetryStep(notice, problem.gates()), steps.applyToGates(problem.gates()));
-            return ExitCode.REFUSED;
-        }
-        printError(notice);
-        return switch (problem.kind()) {
-            case DENIED_BY_ETCD -> ExitCode.REFUSED;
-            // Other 503 responses do not imply that etcd is unavailable. The agent may just be overloaded.
-            case UNAVAILABLE, NOT_READY -> ExitCode.UNAVAILABLE;
-            default -> problem.problem().status() == BAD_REQUEST ? ExitCode.USAGE : ExitCode.FAILED;
-        };
-    }
-
-    private static boolean isDenied(AgentException e) {
-        return (e instanceof AgentProblemException problem
-                        && problem.problem().status() == FORBIDDEN
-                        && problem.kind() != AgentProblemException.Kind.DENIED_BY_ETCD)
-                || (e instanceof AgentUnreachableException unreachable
-                        && unreachable.reason() == AgentUnreachableException.Reason.PERMISSION_DENIED);
-    }
-
-    private static Notice toNotice(AgentException e) {
-        if (e instanceof AgentProblemException problem) {
-            return EtcdAgentCtl.toNotice(problem.problem());
-        }
-        if (e instanceof AgentUnreachableException unreachable) {
-            return unreachable.notice();
-        }
-        return Notice.of(String.valueOf(e.getMessage()))
-                .withDetail(
-                        "Check that the socket or address is correct and that etcd-agent and etcd-agentctl are the same version.");
-    }
-
-    private static Notice withHelpStep(Notice notice, CommandLine commandLine) {
-        return notice.withNext(NextStep.forCaller(
-                "For usage, see", commandLine.getCommandSpec().qualifiedName() + " --help"));
-    }
-
-    private void printRefusal(Notice notice, List<GateView> gates) {
-        NoticeLayout.format(notice, Color.YELLOW, gates).forEach(ctl.terminal()::printError);
-    }
-
-    private void printError(Notice notice) {
-        Notice prefixedNotice = new Notice(ERROR_PREFIX + notice.summary(), notice.details(), notice.next());
-        NoticeLayout.format(prefixedNotice, Color.PLAIN).forEach(ctl.terminal()::printError);
+    private static Failure usageError(Notice notice, CommandLine commandLine) {
+        return Failure.of(
+                ExitCode.USAGE,
+                notice.withNext(NextStep.forCaller(
+                        "For usage, see", commandLine.getCommandSpec().qualifiedName() + " --help")));
     }
 }

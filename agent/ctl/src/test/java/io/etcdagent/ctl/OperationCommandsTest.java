@@ -64,7 +64,7 @@ final class OperationCommandsTest extends CtlFixture {
                 events);
 
         assertEquals(new CtlResult(0, PROGRESS, ""), ctl("restart"));
-        assertEquals(6, ctl("restart", "-o", "json").out().lines().count());
+        assertEquals(PROGRESS, ctl("restart", "-o", "json").err());
         CtlResult full = ctl("history", "op-7");
         List.of("by uid 0", "accepted", "arming", "removing").forEach(text -> assertOutContains(text, full));
     }
@@ -98,11 +98,11 @@ final class OperationCommandsTest extends CtlFixture {
     }
 
     @Test
-    void restart_jsonOutput_printsOneLinePerEvent() throws IOException {
-        startAgent(ACCEPTED, lines(QUEUED, FINISHED));
+    void restart_jsonOutput_printsResultAndLeavesProgressToStandardError() throws IOException {
+        startAgent(ACCEPTED, lines(QUEUED, STOPPING, FINISHED));
 
         assertEquals(
-                new CtlResult(0, Messages.toJson(QUEUED) + "\n" + Messages.toJson(FINISHED) + "\n", ""),
+                new CtlResult(0, Messages.toPrettyJson(FINISHED.operation()) + "\n", PROGRESS),
                 ctl("restart", "-o", "json"));
     }
 

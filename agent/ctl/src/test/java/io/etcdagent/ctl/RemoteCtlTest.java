@@ -144,8 +144,10 @@ final class RemoteCtlTest extends CtlFixture {
 
     @Test
     void list_commandActsOnOneMember_isRefused() {
-        assertUsageError("must name one host", "recover --yes --host ssh://e1,ssh://e2");
-        assertUsageError("use rolling-restart", "restart --host ssh://e1,ssh://e2");
+        assertUsageError(
+                "one of ssh://e1, ssh://e2: etcd-agentctl recover --yes --host HOST",
+                "recover --yes --host ssh://e1,ssh://e2");
+        assertUsageError("etcd-agentctl --host ssh://e1 rolling-restart", "restart --host ssh://e1,ssh://e2");
         assertUsageError("lists a host twice", "health --host ssh://e1,ssh://e1");
     }
 

@@ -99,12 +99,23 @@ final class RolloutCommandsTest extends CtlFixture {
     }
 
     @Test
-    void rollingRestart_jsonOutput_printsOneLinePerState() throws IOException {
+    void rollingRestart_jsonOutput_printsLastState() throws IOException {
         startAgent(json(202, IN_PROGRESS), lines(IN_PROGRESS, FINISHED));
 
-        assertEquals(
-                new CtlResult(0, Messages.toJson(IN_PROGRESS) + "\n" + Messages.toJson(FINISHED) + "\n", ""),
-                ctl("rolling-restart", "-y", "-o", "json"));
+        CtlResult result = ctl("rolling-restart", "-y", "-o", "json");
+
+        assertEquals(0, result.exitCode());
+        assertEquals(Messages.toPrettyJson(FINISHED) + "\n", result.out());
+    }
+
+    @Test
+    void watch_jsonOutput_printsOneLinePerState() throws IOException {
+        startAgent(json(IN_PROGRESS), lines(IN_PROGRESS, FINISHED));
+
+        CtlResult result = ctl("rollout", "watch", "-o", "json");
+
+        assertEquals(0, result.exitCode());
+        assertEquals(Messages.toJson(IN_PROGRESS) + "\n" + Messages.toJson(FINISHED) + "\n", result.out());
     }
 
     @Test

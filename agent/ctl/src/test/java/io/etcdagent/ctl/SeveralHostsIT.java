@@ -1,7 +1,11 @@
 package io.etcdagent.ctl;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.json.Messages;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.TestAgent;
@@ -43,6 +47,9 @@ final class SeveralHostsIT extends CtlFixture {
     void procedures_onOneCluster_leaveItHealthy() throws Exception {
         try (TestAgents agents = startCluster()) {
             TestAgent host = agents.followers().get(0);
+            String hostLast = Stream.of(agents.leader(), host)
+                    .map(agents::remoteAddress)
+                    .collect(Collectors.joining(",", "--host=", ""));
             Etcdctl etcdctl = new Etcdctl(host.endpoint());
             etcdctl.run("put", "/key", "old");
             assertEquals(0, on(host, "backup", "now").exitCode());
@@ -58,8 +65,19 @@ final class SeveralHostsIT extends CtlFixture {
                     1, assertErrContains("exit status 7", on(host, "restart", "--settle=0", "--", "sh", "-c", probe)));
             agents.awaitIdle();
 
+            CtlResult json = on(host, "restart", "--settle=0", "-o", "json", "--", "true");
+            assertEquals(
+                    OperationState.SUCCEEDED,
+                    Messages.read(json.out().getBytes(UTF_8), OperationView.class)
+                            .state());
+            agents.awaitIdle();
+
             assertEquals(0, on(host, "stop").exitCode());
+            String stop = host.client().operations().operations().get(0).id();
+            // Any other host would not know the ID, or would ask for --force.
+            assertEquals(1, assertErrContains("no longer running", ctl(hostLast, "cancel", stop)));
             assertEquals(5, assertOutContains("is stopped for maintenance", ctl(hosts, "health")));
+            assertEquals(0, assertOutContains("Removed", ctl(hostLast, "unlock", stop, "--reason=test")));
             assertEquals(0, assertOutContains("was started", ctl(hosts, "start", "--settle=0")));
             agents.awaitIdle();
 

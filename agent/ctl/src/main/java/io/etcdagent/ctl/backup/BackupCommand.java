@@ -1,12 +1,16 @@
 package io.etcdagent.ctl.backup;
 
 import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.HostCommand;
 import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Table;
@@ -26,7 +30,9 @@ import io.etcdagent.protocol.client.AgentException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
@@ -57,30 +63,24 @@ public class BackupCommand implements Subcommand {
     }
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
         return ctl.hosts().size() > 1 ? listAll(ctl) : ctl.print(ctl.agent().backups(), BackupCommand::format);
     }
 
     /** Prints the backups of all hosts in one table, the latest first. A host that does not respond hides no other. */
-    private static ExitCode listAll(EtcdAgentCtl ctl) throws CommandException {
+    private static ExitCode listAll(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
         record Row(String host, BackupView backup) {}
+        Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
         List<Row> rows = new ArrayList<>();
         List<String> warnings = new ArrayList<>();
-        ExitCode exitCode = ExitCode.OK;
-        for (AgentHost host : ctl.hosts()) {
-            try {
-                BackupsView view = host.client().backups();
-                view.backups().forEach(backup -> rows.add(new Row(host.name(), backup)));
-                if (ctl.isJson()) {
-                    ctl.terminal().print(ctl.toJsonLine(view));
-                } else if (view.error() != null) {
-                    warnings.add(host.name() + ": " + view.error());
-                }
-            } catch (AgentException e) {
-                warnings.add("The backups of " + host.name() + " are not listed. " + e.getMessage());
-                exitCode = ExitCode.FAILED;
+        Survey.askAll(ctl.hosts(), host -> host.client().backups(), failures).forEach((host, view) -> {
+            ctl.setResult(host, view);
+            view.backups().forEach(backup -> rows.add(new Row(host.name(), backup)));
+            if (view.error() != null) {
+                warnings.add(host.name() + ": " + view.error());
             }
-        }
+        });
+        warnings.addAll(Survey.reportSilent(ctl, failures));
         rows.sort(Comparator.comparing((Row row) -> row.backup().startedAt()).reversed());
         Table table = new Table("FILE", "HOST", "REVISION", "SIZE", "");
         for (Row row : rows) {
@@ -91,7 +91,7 @@ public class BackupCommand implements Subcommand {
             ctl.terminal().print(rows.isEmpty() ? List.of("No backups were found on these hosts.") : table.lines());
         }
         warnings.forEach(warning -> ctl.terminal().printError(Color.YELLOW.apply("Warning: ") + warning));
-        return exitCode;
+        return failures.isEmpty() ? ExitCode.OK : ExitCode.FAILED;
     }
 
     private static String remark(BackupView backup) {
@@ -147,17 +147,17 @@ public class BackupCommand implements Subcommand {
             description = {
                 "Back up the local member now",
                 "Works without quorum. If the local member is down, a serving one is backed up. The agent verifies the"
-                        + " backup and stores it in its backup directory. Ctrl-C does not stop the backup."
+                        + " backup and stores it in its backup directory. With a list in --host, the first host that responds does that. Ctrl-C does not stop the backup."
             },
             footer = "  etcd-agentctl backup now")
-    static final class NowCommand implements Subcommand {
+    static final class NowCommand implements ClusterCommand {
 
         @Mixin
         final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            return runTask(ctl, new BackupRequest(false));
+            return runTask(ctl, ctl.host(), new BackupRequest(false));
         }
     }
 
@@ -166,56 +166,59 @@ public class BackupCommand implements Subcommand {
             description = {
                 "Verify this node's backups, and rename corrupt ones",
                 "The exit status is 1 if a backup is corrupt. If that is the cluster's latest backup, the next"
-                        + " scheduled backup starts immediately. To verify the backups of another node, use --host."
+                        + " scheduled backup starts immediately. To verify those of other nodes, list them in --host."
             },
             footer = "  etcd-agentctl backup verify")
-    static final class VerifyCommand implements Subcommand {
+    static final class VerifyCommand implements HostCommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            return runTask(ctl, new BackupRequest(true));
+        public ExitCode run(EtcdAgentCtl ctl, AgentHost host)
+                throws AgentException, CommandException, InterruptedException {
+            return runTask(ctl, host, new BackupRequest(true));
         }
     }
 
     /** Starts a backup task and waits until it finishes, which can take minutes for a large database. */
-    private static ExitCode runTask(EtcdAgentCtl ctl, BackupRequest request)
+    private static ExitCode runTask(EtcdAgentCtl ctl, AgentHost host, BackupRequest request)
             throws AgentException, CommandException, InterruptedException {
-        BackupTask initialTask = requireTask(ctl.request(agent -> agent.startBackup(request)));
+        RemoteSteps steps = ctl.steps(host);
+        BackupTask initialTask = requireTask(ctl.request(host, agent -> agent.startBackup(request)), steps);
         BackupTask task = initialTask;
         try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
             while (task.state() == OperationState.RUNNING) {
                 progress.update(task::message);
                 // Each request to a remote agent is a handshake or a login.
                 TimeUnit.MILLISECONDS.sleep(
-                        POLL_INTERVAL_MILLIS * (ctl.host().address().isPresent() ? 10 : 1));
-                task = requireTask(ctl.agent().backups());
+                        POLL_INTERVAL_MILLIS * (host.address().isPresent() ? 10 : 1));
+                task = requireTask(host.client().backups(), steps);
                 if (!task.id().equals(initialTask.id())) {
-                    throw agentRestarted();
+                    throw agentRestarted(steps);
                 }
             }
         }
         boolean succeeded = task.state() == OperationState.SUCCEEDED;
-        String outcome =
-                (request.verify() ? "Verification " : "Backup ") + task.state().wireName() + ".";
+        String outcome = (request.verify() ? "Verification " : "Backup ")
+                + task.state().wireName()
+                + (host.address().isPresent() ? " on " + host.name() + "." : ".");
         Notice notice = Notice.of(outcome)
                 .withDetail(task.message())
                 .withNext(succeeded ? List.of() : List.of(request.verify() ? CREATE_BACKUP : SAVE_SNAPSHOT));
-        ctl.print(task, result -> NoticeLayout.format(ctl.steps().apply(notice), succeeded ? Color.GREEN : Color.RED));
+        ctl.print(host, task, result -> NoticeLayout.format(steps.apply(notice), succeeded ? Color.GREEN : Color.RED));
         return succeeded ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private static BackupTask requireTask(BackupsView view) throws CommandException {
+    private static BackupTask requireTask(BackupsView view, RemoteSteps steps) throws CommandException {
         BackupTask task = view.task();
         if (task == null) {
-            throw agentRestarted();
+            throw agentRestarted(steps);
         }
         return task;
     }
 
-    private static CommandException agentRestarted() {
+    private static CommandException agentRestarted(RemoteSteps steps) {
         return new CommandException(
                 ExitCode.FAILED,
-                Notice.of("Result unknown: the agent was restarted.")
-                        .withNext(NextStep.here("To list the backups", Show.BACKUPS)));
+                steps.apply(Notice.of("Result unknown: the agent was restarted.")
+                        .withNext(NextStep.here("To list the backups", Show.BACKUPS))));
     }
 }

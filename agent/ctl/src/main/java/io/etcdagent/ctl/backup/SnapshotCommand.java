@@ -9,6 +9,7 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.ReadDatabase;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
@@ -22,7 +23,10 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
+import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -41,8 +45,16 @@ import picocli.CommandLine.Parameters;
         })
 public final class SnapshotCommand implements ClusterCommand {
 
-    @Parameters(paramLabel = "FILE", description = "The file to create")
+    /** The subcommands of {@code etcdctl snapshot} and of {@code backup}, which nobody means as a file name. */
+    private static final Set<String> FOREIGN_SUBCOMMANDS =
+            Set.of("save", "status", "restore", "list", "now", "verify", "help");
+
+    @Parameters(index = "0", paramLabel = "FILE", description = "The file to create")
     private String file = "";
+
+    /** Lets {@code snapshot save FILE} get an answer about {@code save}. */
+    @Parameters(index = "1", arity = "0..1", hidden = true)
+    private @Nullable String surplus;
 
     @Option(
             names = "--from",
@@ -59,7 +71,7 @@ public final class SnapshotCommand implements ClusterCommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
-        SnapshotTarget target = target();
+        SnapshotTarget target = target(ctl);
         target.validate(ctl.findOtherEtcdUser());
         SavedSnapshot result;
         try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT);
@@ -83,7 +95,17 @@ public final class SnapshotCommand implements ClusterCommand {
                         "SHA-256: " + snapshot.sha256()));
     }
 
-    private SnapshotTarget target() throws CommandException {
+    private SnapshotTarget target(EtcdAgentCtl ctl) throws CommandException {
+        if (FOREIGN_SUBCOMMANDS.contains(file)) {
+            throw new CommandException(
+                    ExitCode.USAGE,
+                    Notice.of("snapshot has no subcommands. For a file named '" + file + "', use './" + file + "'.")
+                            .withNext(ctl.steps()
+                                    .apply(List.of(suggestCommand(Objects.requireNonNullElse(surplus, "FILE"))))));
+        }
+        if (surplus != null) {
+            throw usage("Unexpected argument: '" + surplus + "'");
+        }
         if (file.isEmpty()) {
             throw usage("FILE must not be empty.");
         }
@@ -91,6 +113,16 @@ public final class SnapshotCommand implements ClusterCommand {
             throw usage("A snapshot cannot be written to standard output. For a file named '-', use './-'.");
         }
         return new SnapshotTarget(Path.of(file).toAbsolutePath().normalize(), force);
+    }
+
+    private NextStep suggestCommand(String meantFile) {
+        return switch (file) {
+            case "status", "verify" ->
+                NextStep.forCaller("To check a file", new ReadDatabase("check", Path.of(meantFile)).line());
+            case "restore" -> NextStep.forCaller("To see how to restore a file", "etcd-agentctl restore --help");
+            case "list" -> NextStep.here("To list the backups", Show.BACKUPS);
+            default -> NextStep.here("To save a snapshot", Call.of(Call.Kind.SNAPSHOT, meantFile));
+        };
     }
 
     @Override

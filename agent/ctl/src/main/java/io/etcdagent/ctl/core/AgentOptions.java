@@ -145,12 +145,12 @@ public final class AgentOptions {
                 .orElseThrow(() -> usage("To reach a remote agent, add " + option + " or set " + variable + "."));
     }
 
-    /** Returns the value of an environment variable. An empty value is treated as unset. */
     /** Returns the login name of the user who has run this process through sudo; see sudo(8). */
     public Optional<String> sudoUser() {
         return variable("SUDO_USER");
     }
 
+    /** Returns the value of an environment variable. An empty value is treated as unset. */
     private Optional<String> variable(String name) {
         return Optional.ofNullable(environment.get(name)).filter(value -> !value.isEmpty());
     }

@@ -3,13 +3,13 @@ package io.etcdagent.ctl.core;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.SshTransport;
-import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -76,6 +76,7 @@ public final class EtcdAgentCtl {
     private Duration timeout = Duration.ofSeconds(10);
 
     private final Terminal terminal;
+    private final JsonOutput json;
     private final InstantSource clock;
     private final int columns;
     private final String searchPath;
@@ -97,6 +98,7 @@ public final class EtcdAgentCtl {
 
     public EtcdAgentCtl(Terminal terminal, Map<String, String> environment, InstantSource clock) {
         this.terminal = terminal;
+        this.json = new JsonOutput(terminal);
         this.agentOptions = new AgentOptions(environment);
         this.clock = clock;
         this.searchPath = environment.getOrDefault("PATH", "/bin:/usr/bin");
@@ -105,7 +107,7 @@ public final class EtcdAgentCtl {
 
     public enum OutputFormat {
         TABLE,
-        /** The JSON of the API. */
+        /** See {@link JsonOutput}. */
         JSON,
         /** The format of {@code etcdctl cluster-health}. */
         CLASSIC;
@@ -165,15 +167,43 @@ public final class EtcdAgentCtl {
         selected = all.get(all.size() - 1);
     }
 
+    /** Selects the host of a list that a command has found to be the right one, or else the first that responds. */
+    public void select(Optional<AgentHost> host) throws CommandException {
+        if (host.isPresent()) {
+            selected = host.get();
+        } else {
+            selectResponding();
+        }
+    }
+
     /** Returns the selected host. A command that has selected none acts on one member, and so refuses a list. */
     public AgentHost host() throws CommandException {
         if (selected == null) {
-            if (hosts().size() > 1) {
-                throw CommandException.usage("This command acts on one member, so --host must name one host.");
-            }
+            requireOneHost(List.of());
             selected = hosts().get(0);
         }
         return selected;
+    }
+
+    /**
+     * Refuses a list, and says what to name instead. The step has a placeholder, because the member is the operator's
+     * choice.
+     *
+     * @param alternatives the ways to do the same on all members
+     */
+    public void requireOneHost(List<NextStep> alternatives) throws CommandException {
+        if (hosts().size() > 1) {
+            Notice notice = Notice.of("This command acts on one member, so name only that member's host.")
+                    .withNext(NextStep.forCaller(
+                            "Replace HOST with one of "
+                                    + AgentHost.joinAddresses(hosts()).replace(",", ", "),
+                            commandLine()
+                                    .withoutConsent()
+                                    .setOption("--host", "HOST")
+                                    .toString()))
+                    .withNext(steps().apply(alternatives));
+            throw new CommandException(ExitCode.USAGE, notice);
+        }
     }
 
     /** Returns the client for the selected agent. */
@@ -252,10 +282,15 @@ public final class EtcdAgentCtl {
      * @throws CommandException if the request conflicts with another operation or with the current state
      */
     public <T> T request(AgentCall<T> request) throws AgentException, CommandException {
+        return request(host(), request);
+    }
+
+    /** Sends a mutating request to one host of a list. */
+    public <T> T request(AgentHost host, AgentCall<T> request) throws AgentException, CommandException {
         try {
-            return request.call(agent());
+            return request.call(host.client());
         } catch (AgentException e) {
-            throw translate(e, host());
+            throw translate(e, host);
         }
     }
 
@@ -297,8 +332,28 @@ public final class EtcdAgentCtl {
     }
 
     public ExitCode reportNotConfirmed() {
-        terminal.printError("Not confirmed. Nothing was changed.");
+        Notice notice = Notice.of("Not confirmed. Nothing was changed.");
+        terminal.printError(notice.summary());
+        json.setFailure(Failure.of(ExitCode.FAILED, notice));
         return ExitCode.FAILED;
+    }
+
+    /** Prints the failure of the command, and returns its exit status. */
+    public ExitCode report(Failure failure) {
+        json.setFailure(failure);
+        return printFailure(failure);
+    }
+
+    /** Prints the failure of one host of a list, and returns its exit status. */
+    public ExitCode report(AgentHost host, Failure failure) {
+        json.setFailure(host, failure);
+        return printFailure(failure);
+    }
+
+    private ExitCode printFailure(Failure failure) {
+        terminal.out().flush();
+        failure.format().forEach(terminal::printError);
+        return failure.exitCode();
     }
 
     /** Throws if there is no interactive terminal for a confirmation prompt. */
@@ -309,14 +364,48 @@ public final class EtcdAgentCtl {
         }
     }
 
-    /** Prints a response as JSON, or as text formatted by {@code formatter}. */
+    /** Makes a response the command's result: as JSON, or as text formatted by {@code formatter}. */
     public <T extends Record> ExitCode print(T response, Function<T, List<String>> formatter) {
-        terminal.print(isJson() ? Messages.toPrettyJson(response).lines().toList() : formatter.apply(response));
+        json.setResult(response);
+        return printText(response, formatter);
+    }
+
+    /** Like {@link #print(Record, Function)}, for a response that is about one host. */
+    public <T extends Record> ExitCode print(AgentHost host, T response, Function<T, List<String>> formatter) {
+        setResult(host, response);
+        return printText(response, formatter);
+    }
+
+    private <T> ExitCode printText(T response, Function<T, List<String>> formatter) {
+        if (!isJson()) {
+            terminal.print(formatter.apply(response));
+        }
         return ExitCode.OK;
     }
 
-    public String toJsonLine(Record response) {
-        return Messages.toJson(response);
+    /** Sets what {@code -o json} prints, for a command that prints its text in any case. */
+    public void setResult(Record response) {
+        json.setResult(response);
+    }
+
+    /** Sets what {@code -o json} prints of a host. With a list in {@code --host}, the document names the host. */
+    public void setResult(AgentHost host, Record response) {
+        if (hosts != null && hosts.size() > 1) {
+            json.setResult(host, response);
+        } else {
+            json.setResult(response);
+        }
+    }
+
+    public JsonOutput json() {
+        return json;
+    }
+
+    /** Prints the document of {@code -o json}. To be called once, when the command has ended. */
+    public void finish() {
+        if (isJson()) {
+            json.finish();
+        }
     }
 
     /** Calls {@link #flush} at a limited rate. Intended to be called after each line of a long listing. */
@@ -343,8 +432,9 @@ public final class EtcdAgentCtl {
         return format == OutputFormat.JSON;
     }
 
+    /** Returns the terminal for text. Under {@code -o json}, all text goes to standard error. */
     public Terminal terminal() {
-        return terminal;
+        return isJson() ? terminal.toStandardError() : terminal;
     }
 
     public Instant now() {

@@ -62,18 +62,17 @@ public final class OperationRunner {
         Map<AgentHost, OperationView> running = new LinkedHashMap<>();
         Set<ExitCode> results = EnumSet.noneOf(ExitCode.class);
         for (AgentHost host : ctl.hosts()) {
-
             try {
                 running.put(host, new OperationRunner(ctl, host).submit(request));
-            } catch (AgentException | CommandException e) {
-                ctl.terminal().printError("On " + host.name() + ": " + e.getMessage());
-                results.add(ExitCode.FAILED);
+            } catch (AgentException e) {
+                results.add(reportNotStarted(ctl, host, Failure.of(e, ctl.steps(host))));
+            } catch (CommandException e) {
+                results.add(reportNotStarted(ctl, host, Failure.of(e)));
             }
         }
         for (Map.Entry<AgentHost, OperationView> entry : running.entrySet()) {
             OperationRunner runner = new OperationRunner(ctl, entry.getKey());
             try {
-
                 OperationView result =
                         runner.follow(entry.getValue(), Level.MAIN_STEPS, EventFollower.RECONNECT_TIMEOUT);
                 runner.printResult(result);
@@ -83,6 +82,11 @@ public final class OperationRunner {
             }
         }
         return results.size() == 1 ? results.iterator().next() : ExitCode.FAILED;
+    }
+
+    private static ExitCode reportNotStarted(EtcdAgentCtl ctl, AgentHost host, Failure failure) {
+        ctl.terminal().print(HostCommand.heading(host));
+        return ctl.report(host, failure);
     }
 
     /**
@@ -130,47 +134,42 @@ public final class OperationRunner {
             throws AgentException, CommandException, InterruptedException {
         OperationView operation = submit(request);
         if (operation.state() == OperationState.RUNNING) {
-
             try (ProgressPrinter printer = new ProgressPrinter(ctl, request.dryRun() ? Level.PLAN : Level.MAIN_STEPS)) {
                 operation = newFollower(operation, printer::printStatus, EventFollower.RECONNECT_TIMEOUT)
                         .follow(terminal, interruptNotice(operation), printer)
                         .operation();
             }
-        } else if (ctl.isJson()) {
-            // The operation finished immediately, so there are no events.
-            terminal.print(ctl.toJsonLine(operation));
         }
         printResult(operation, request.dryRun() && !prompting, prompting);
         return operation;
     }
 
-    /** Prints the result of a finished operation, unless its last event in JSON has. */
+    /** Prints the result of a finished operation. */
     public void printResult(OperationView operation) {
         printResult(operation, false, false);
     }
 
     private void printResult(OperationView operation, boolean withAllGates, boolean prompting) {
-        if (!ctl.isJson()) {
-            Notice notice = ctl.steps(host).apply(toNotice(operation));
-            List<GateView> gates = ctl.steps(host).applyToGates(operation.gates());
-            boolean promptFollows =
-                    prompting && !GateView.missingConsent(operation.gates()).isEmpty();
-            if (operation.state() == OperationState.REFUSED && !promptFollows) {
-                notice = ctl.withRetryStep(notice, operation.gates());
-            }
-            if (prompting) {
-                notice = new Notice(summarizePlan(operation), notice.details(), notice.next());
-            }
-            if (promptFollows) {
-                // The next step is to answer.
-                gates = gates.stream().map(gate -> gate.withNext(List.of())).toList();
-            }
-            Color color = color(operation.state());
-            terminal.print(
-                    withAllGates
-                            ? NoticeLayout.formatWithAllGates(notice, color, gates)
-                            : NoticeLayout.format(notice, color, gates));
+        ctl.setResult(host, operation);
+        Notice notice = ctl.steps(host).apply(toNotice(operation));
+        List<GateView> gates = ctl.steps(host).applyToGates(operation.gates());
+        boolean promptFollows =
+                prompting && !GateView.missingConsent(operation.gates()).isEmpty();
+        if (operation.state() == OperationState.REFUSED && !promptFollows) {
+            notice = ctl.withRetryStep(notice, operation.gates());
         }
+        if (prompting) {
+            notice = new Notice(summarizePlan(operation), notice.details(), notice.next());
+        }
+        if (promptFollows) {
+            // The next step is to answer.
+            gates = gates.stream().map(gate -> gate.withNext(List.of())).toList();
+        }
+        Color color = color(operation.state());
+        terminal.print(
+                withAllGates
+                        ? NoticeLayout.formatWithAllGates(notice, color, gates)
+                        : NoticeLayout.format(notice, color, gates));
     }
 
     /** Returns the summary of the dry run before a prompt. It does not say "dry run", because none was asked for. */
@@ -193,15 +192,13 @@ public final class OperationRunner {
      */
     public void printInFull(OperationView operation, boolean latest)
             throws AgentException, CommandException, InterruptedException {
-        printTitle(operation);
+        terminal.print(formatTitle(operation));
         OperationView first = follow(operation, Level.EVERYTHING, EventFollower.RECONNECT_TIMEOUT);
         // The events end with the first result, which a boot or a later attempt may have replaced.
         boolean replaced = operation.state() != OperationState.RUNNING
                 || (operation.kind().endsWithBoot() && operation.phase() == Phase.VERIFY);
         OperationView result = replaced ? operation : first;
-        if (ctl.isJson()) {
-            return;
-        }
+        ctl.setResult(host, result);
         if (latest) {
             terminal.print(formatResult(result, ctl.steps(host)));
         } else {
@@ -231,7 +228,9 @@ public final class OperationRunner {
     /** Follows a step of a procedure to its final state. Only the output of programs stays on the screen. */
     public OperationView followBriefly(OperationView operation, Duration reconnectTimeout)
             throws AgentException, CommandException, InterruptedException {
-        return follow(operation, Level.NOTHING, reconnectTimeout);
+        OperationView result = follow(operation, Level.NOTHING, reconnectTimeout);
+        ctl.setResult(host, result);
+        return result;
     }
 
     private OperationView follow(OperationView operation, Level level, Duration reconnectTimeout)
@@ -296,12 +295,6 @@ public final class OperationRunner {
             };
         }
         return e instanceof AgentUnreachableException && absenceExpected;
-    }
-
-    private void printTitle(OperationView operation) {
-        if (!ctl.isJson()) {
-            terminal.print(formatTitle(operation));
-        }
     }
 
     private EventFollower<OperationEvent> newFollower(

@@ -54,9 +54,7 @@ final class ProgressPrinter implements Consumer<OperationEvent>, AutoCloseable {
         if (previous != null && previous.sequence() >= event.sequence()) {
             return;
         }
-        if (ctl.isJson()) {
-            ctl.terminal().print(ctl.toJsonLine(event));
-        } else if (event.operation().state() == OperationState.RUNNING) {
+        if (event.operation().state() == OperationState.RUNNING) {
             show(event);
         }
         previous = event;

@@ -105,11 +105,11 @@ public final class DataCommands {
             ValuePrinter printer = new ValuePrinter(ctl, value);
             if (value.prefix) {
                 DataStream keys = ctl.agent().keys(query.prefix(name).valueBytes(Integer.MAX_VALUE), IDLE_TIMEOUT);
-                return printer.print(KeySource.fromAgent(keys), name, Absence.UNKNOWN);
+                return printer.print(KeySource.fromAgent(keys), /* isSingle= */ false, name, Absence.UNKNOWN);
             }
             KeyResponse response = ctl.agent().key(name, query);
             boolean isPrefix = response.key() == null && hasKeys(ctl, query.prefix(name));
-            return printer.print(KeySource.fromAgent(response), name, new Absence(0, isPrefix));
+            return printer.print(KeySource.fromAgent(response), /* isSingle= */ true, name, new Absence(0, isPrefix));
         }
 
         private static boolean hasKeys(EtcdAgentCtl ctl, DataQuery query) throws CommandException {

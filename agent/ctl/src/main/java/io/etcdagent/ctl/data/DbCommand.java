@@ -37,7 +37,6 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -48,7 +47,6 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
-import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.stream.Stream;
@@ -206,7 +204,11 @@ public final class DbCommand {
                         .map(change ->
                                 history ? InspectLine.of(toEventView(change)) : InspectLine.of(toKeyView(change)));
                 return new ValuePrinter(ctl, value)
-                        .print(toKeySource(result.revision(), lines, corruptions), name, result.absence());
+                        .print(
+                                toKeySource(result.revision(), lines, corruptions),
+                                !history && !value.prefix,
+                                name,
+                                result.absence());
             });
         }
 
@@ -432,15 +434,7 @@ public final class DbCommand {
     }
 
     private KeySource toKeySource(long revision, Stream<InspectLine> lines, CorruptionCollector corruptions) {
-        Optional<Problem> corruption = corruptions.retained().stream()
-                .findFirst()
-                .map(first -> Problem.of(
-                        "/problems/corrupt-file",
-                        "The file is corrupt, and the output is incomplete",
-                        500,
-                        first + (corruptions.count() == 1 ? "" : " (and " + (corruptions.count() - 1) + " more)"),
-                        null));
-        return KeySource.fromFile(revision, isInUse(), lines, corruption);
+        return KeySource.fromFile(revision, isInUse(), lines, corruptions.count() == 0);
     }
 
     private boolean isInUse() {

@@ -7,7 +7,6 @@ import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.KeyResponse;
-import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataStream;
 import java.util.Iterator;
@@ -20,24 +19,25 @@ import java.util.stream.Stream;
  * printing code.
  *
  * @param warning a warning to print to standard error, so that it is visible even if the output is redirected
+ * @param isComplete false if a part of a file is unreadable, so that the trailer must not be passed on
  */
-record KeySource(InspectHeader header, Optional<String> warning, LineReader lines, Runnable onClose) {
+record KeySource(
+        InspectHeader header, Optional<String> warning, LineReader lines, boolean isComplete, Runnable onClose) {
 
     @FunctionalInterface
     interface LineReader {
 
-        /** Returns the next line. The last line is a trailer, or a problem if the data is incomplete. */
+        /** Returns the next line. The last line is a trailer. */
         InspectLine next() throws AgentException;
     }
 
     static KeySource fromAgent(DataStream response) {
-        return new KeySource(response.header(), staleWarning(response.header()), response::next, response::close);
+        return new KeySource(response.header(), staleWarning(response.header()), response::next, true, response::close);
     }
 
     static KeySource fromAgent(KeyResponse response) {
         Stream<InspectLine> lines = Stream.ofNullable(response.key()).map(InspectLine::of);
-        return new KeySource(
-                response.header(), staleWarning(response.header()), toReader(lines, Optional.empty()), () -> {});
+        return new KeySource(response.header(), staleWarning(response.header()), toReader(lines), true, () -> {});
     }
 
     private static Optional<String> staleWarning(InspectHeader header) {
@@ -50,20 +50,20 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
      * Creates a source for lines that were read from a database file.
      *
      * @param inUse whether a running etcd has the file open
-     * @param corruption the final line if part of the file is unreadable
      */
-    static KeySource fromFile(long revision, boolean inUse, Stream<InspectLine> lines, Optional<Problem> corruption) {
+    static KeySource fromFile(long revision, boolean inUse, Stream<InspectLine> lines, boolean isComplete) {
         String inUseWarning = "Warning: etcd is using this file. Writes after revision " + revision + " are not shown.";
         // A database file does not record which member owns it.
         return new KeySource(
                 new InspectHeader("", "", revision, true),
                 inUse ? Optional.of(inUseWarning) : Optional.empty(),
-                toReader(lines, corruption),
+                toReader(lines),
+                isComplete,
                 () -> {});
     }
 
-    /** Returns a reader that yields the lines and then either the problem, if present, or a trailer. */
-    private static LineReader toReader(Stream<InspectLine> lines, Optional<Problem> problem) {
+    /** Returns a reader that yields the lines and then a trailer. */
+    private static LineReader toReader(Stream<InspectLine> lines) {
         Iterator<InspectLine> iterator = lines.iterator();
         long[] count = {0};
         return () -> {
@@ -71,7 +71,7 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
                 count[0]++;
                 return iterator.next();
             }
-            return problem.map(InspectLine::of).orElseGet(() -> InspectLine.of(new InspectTrailer(count[0])));
+            return InspectLine.of(new InspectTrailer(count[0]));
         };
     }
 
@@ -80,29 +80,34 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
     }
 
     /**
-     * Prints all lines, and closes the source.
+     * Prints all lines, and closes the source. With {@code -o json}, they are a stream that has the header and the
+     * trailer too.
      *
      * @param textPrinter prints one line; not used for JSON output
      * @return whether there was at least one line between the header and the end
      */
     boolean print(EtcdAgentCtl ctl, Consumer<InspectLine> textPrinter) throws AgentException, CommandException {
+        if (!ctl.isJson()) {
+            return read(ctl, textPrinter);
+        }
+        ctl.json().printLine(InspectLine.of(header));
+        return read(ctl, ctl.json()::printLine);
+    }
+
+    /** Passes on the lines after the header, and closes the source. Returns whether there were any besides the trailer. */
+    boolean read(EtcdAgentCtl ctl, Consumer<InspectLine> consumer) throws AgentException, CommandException {
         try {
             warning.ifPresent(ctl.terminal()::printError);
-            Consumer<InspectLine> printer = textPrinter;
-            if (ctl.isJson()) {
-                printer = line -> ctl.terminal().printBuffered(ctl.toJsonLine(line));
-                printer.accept(InspectLine.of(header));
-            }
             boolean hasRows = false;
             InspectLine line = lines.next();
-            while (line.trailer() == null && line.problem() == null) {
+            while (line.trailer() == null) {
                 hasRows = true;
-                printer.accept(line);
+                consumer.accept(line);
                 ctl.flushIfDue();
                 line = lines.next();
             }
-            if (ctl.isJson()) {
-                printer.accept(line);
+            if (isComplete) {
+                consumer.accept(line);
             }
             return hasRows;
         } finally {
@@ -112,11 +117,8 @@ record KeySource(InspectHeader header, Optional<String> warning, LineReader line
 
     /** Reports an empty result explicitly, because a header without rows could be mistaken for truncated output. */
     void reportNoKeys(EtcdAgentCtl ctl, byte[] prefix) {
-        if (!ctl.isJson()) {
-            ctl.terminal()
-                    .printError(
-                            "No keys" + (prefix.length == 0 ? "" : " with prefix '" + KeyFormat.format(prefix) + "'")
-                                    + " at revision " + header.revision() + ".");
-        }
+        ctl.terminal()
+                .printError("No keys" + (prefix.length == 0 ? "" : " with prefix '" + KeyFormat.format(prefix) + "'")
+                        + " at revision " + header.revision() + ".");
     }
 }

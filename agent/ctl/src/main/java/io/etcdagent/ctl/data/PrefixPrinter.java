@@ -60,16 +60,17 @@ final class PrefixPrinter {
     /** Prints nothing until the response is complete, because a part of the sizes would mislead. */
     ExitCode print(KeySource source, byte[] prefix) throws AgentException, CommandException {
         try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
-            source.print(ctl, line -> collect(line, progress));
-        }
-        if (ctl.isJson()) {
-            return ExitCode.OK;
+            source.read(ctl, line -> collect(line, progress));
         }
         if (usage == null) {
             throw new CommandException(
                     ExitCode.FAILED,
                     Notice.of("The agent is too old to measure the database for this etcd-agentctl.")
                             .withNext(NextStep.manual("Upgrade the agent, or use the etcd-agentctl on its host")));
+        }
+        if (ctl.isJson()) {
+            ctl.setResult(new PrefixReport(source.header(), usage, prefixes));
+            return ExitCode.OK;
         }
         List<String> summary = formatSummary(usage);
         List<String> limitation = usage.limitation() == null

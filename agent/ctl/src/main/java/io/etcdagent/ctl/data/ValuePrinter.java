@@ -3,6 +3,7 @@ package io.etcdagent.ctl.data;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.data.DataCommands.ValueOptions;
 import io.etcdagent.ctl.terminal.Color;
@@ -13,6 +14,7 @@ import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
@@ -45,10 +47,15 @@ final class ValuePrinter {
      * Prints all keys of the source, or else that there are none. A failure is printed and not thrown, so that {@link
      * DbCommand} can still report any corruption that caused it.
      *
+     * @param isSingle whether the source has at most one key, so that its JSON is a document and not a stream
      * @param absence what else is known if a single key does not exist
      */
-    ExitCode print(KeySource source, byte[] name, Absence absence) throws AgentException, CommandException {
-        if (!source.print(ctl, this::printLine)) {
+    ExitCode print(KeySource source, boolean isSingle, byte[] name, Absence absence)
+            throws AgentException, CommandException {
+        boolean found = isSingle && ctl.isJson()
+                ? source.read(ctl, line -> setResult(source, line))
+                : source.print(ctl, this::printLine);
+        if (!found) {
             if (options.prefix) {
                 source.reportNoKeys(ctl, name);
             } else {
@@ -60,6 +67,12 @@ final class ValuePrinter {
             terminal.print(NoticeLayout.formatNextSteps(List.of(decodeStep), ctl.columns()));
         }
         return exitCode;
+    }
+
+    private void setResult(KeySource source, InspectLine line) {
+        if (line.key() != null) {
+            ctl.setResult(new KeyResponse(source.header(), line.key()));
+        }
     }
 
     /**
@@ -183,5 +196,6 @@ final class ValuePrinter {
         terminal.out().flush();
         NoticeLayout.format(notice, Color.PLAIN).forEach(terminal::printError);
         exitCode = ExitCode.FAILED;
+        ctl.json().setFailure(Failure.of(exitCode, notice));
     }
 }

@@ -29,7 +29,7 @@ import picocli.CommandLine.Parameters;
         description = {
             "Print changes to keys as they happen",
             "If the connection is lost, prints a command that resumes the watch. An agent serves at most two"
-                    + " watches at a time, and one per client certificate."
+                    + " watches at a time, and one per client certificate. With -o json, prints a line for each change."
         },
         footer = {"  etcd-agentctl watch /registry/pods/", "  etcd-agentctl watch / -o json | jq -c .event"})
 public final class WatchCommand implements ClusterCommand {
@@ -58,7 +58,7 @@ public final class WatchCommand implements ClusterCommand {
             while (true) {
                 EventView event = line.event();
                 if (ctl.isJson()) {
-                    ctl.terminal().printBuffered(ctl.toJsonLine(line));
+                    ctl.json().printLine(line);
                 } else if (event != null) {
                     ctl.terminal().printBuffered(formatEvent(event));
                 }

@@ -5,6 +5,7 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.EventFollower;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.OperationRunner;
@@ -117,16 +118,14 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
 
     @Override
     public void showResult(OperationView operation) {
-        if (ctl.isJson() && host.ssh().isPresent()) {
-            // No event of another host's operation has been printed from here.
-            ctl.terminal().print(ctl.toJsonLine(operation));
-        }
         runner().printResult(operation);
     }
 
     @Override
     public void showFailure(Notice notice) {
-        NoticeLayout.format(ctl.steps(host).apply(notice), Color.RED).forEach(ctl.terminal()::printError);
+        Notice shown = ctl.steps(host).apply(notice);
+        NoticeLayout.format(shown, Color.RED).forEach(ctl.terminal()::printError);
+        ctl.json().setFailure(Failure.of(ExitCode.FAILED, shown));
     }
 
     private OperationRunner runner() {

@@ -24,7 +24,7 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
         String line = command.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
         terminal.printError(
                 Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
-        ProcessBuilder builder = new ProcessBuilder(command).inheritIO();
+        ProcessBuilder builder = terminal.attach(new ProcessBuilder(command));
         // etcd and the agent would take a variable that begins with ETCD_ for a setting.
         builder.environment().put("MEMBER_NAME", node.memberName());
         builder.environment().put("MEMBER_HOST", node.host());

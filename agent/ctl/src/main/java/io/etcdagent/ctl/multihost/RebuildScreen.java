@@ -4,6 +4,7 @@ import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.rebuild.Candidate;
@@ -146,9 +147,9 @@ public final class RebuildScreen implements Operator {
         plan.absent()
                 .forEach(failure ->
                         table.addRow(failure.obstacle().host().name(), "-", "unknown", "unknown", "not reached"));
-        print(table.lines());
+        terminal.print(table.lines());
         if (plan.obstacles().isEmpty()) {
-            describeLoss(plan).forEach(line -> print(Paragraph.wrap(line, "    ", ctl.columns())));
+            describeLoss(plan).forEach(line -> terminal.print(Paragraph.wrap(line, "    ", ctl.columns())));
         }
     }
 
@@ -269,8 +270,21 @@ public final class RebuildScreen implements Operator {
         lines.addAll(NoticeLayout.indent(notice.details()));
         steps.addAll(notice.next());
         lines.addAll(NoticeLayout.formatNextSteps(steps));
-        print(lines);
+        terminal.print(lines);
+        List<String> causes = obstacles.stream()
+                .map(obstacle -> obstacle.notice().brief(/* withCause= */ true))
+                .toList();
+        Notice outcome = new Notice(notice.summary(), causes, steps).withDetails(notice.details());
+        if (exitCode == ExitCode.OK) {
+            ctl.json().setSummary(outcome);
+        } else {
+            ctl.json().setFailure(new Failure(exitCode, outcome, gatesOf(obstacles), null));
+        }
         return exitCode;
+    }
+
+    private static List<GateView> gatesOf(List<Obstacle> obstacles) {
+        return obstacles.stream().flatMap(obstacle -> obstacle.gates().stream()).toList();
     }
 
     private Notice refusal() {
@@ -278,11 +292,7 @@ public final class RebuildScreen implements Operator {
     }
 
     private Notice describeRefusal(RebuildPlan plan, List<Obstacle> obstacles) {
-        Notice notice = ctl.withRetryStep(
-                refusal(),
-                obstacles.stream()
-                        .flatMap(obstacle -> obstacle.gates().stream())
-                        .toList());
+        Notice notice = ctl.withRetryStep(refusal(), gatesOf(obstacles));
         List<String> stopped = plan.candidates().stream()
                 .filter(Candidate::isStoppedForRebuild)
                 .map(Candidate::name)
@@ -425,10 +435,5 @@ public final class RebuildScreen implements Operator {
 
     private String command(String arguments) {
         return ctl.steps(hosts.get(0)).command(hosts, arguments);
-    }
-
-    /** Prints the lines. With JSON they go to standard error, so that standard output has only the events. */
-    private void print(List<String> lines) {
-        lines.forEach(ctl.isJson() ? terminal::printError : terminal::print);
     }
 }

@@ -4,6 +4,7 @@ import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.restart.Agent;
 import io.etcdagent.ctl.restart.ClusterRestart;
@@ -143,9 +144,8 @@ final class RemoteRestart implements ClusterRestart.Login {
 
         // With a terminal, the command can prompt, and Ctrl-C goes to that host instead of this process.
         boolean withTerminal = ctl.terminal().interactive() && ctl.terminal().tty();
-        Process process = ssh(host)
-                .ctlProcess(arguments(/* dryRun= */ false), withTerminal)
-                .inheritIO()
+        Process process = ctl.terminal()
+                .attach(ssh(host).ctlProcess(arguments(/* dryRun= */ false), withTerminal))
                 .redirectInput(input == null ? Redirect.INHERIT : Redirect.PIPE)
                 .start();
         interruption.setListener(() -> ctl.terminal()
@@ -161,7 +161,13 @@ final class RemoteRestart implements ClusterRestart.Login {
             return ExitCode.UNREACHABLE;
         }
         ctl.terminal().printError("That output is from " + host.name() + ". Run its steps there, if it has any.");
-        return status == ExitCode.REFUSED.code() ? ExitCode.REFUSED : ExitCode.FAILED;
+        ExitCode result = status == ExitCode.REFUSED.code() ? ExitCode.REFUSED : ExitCode.FAILED;
+        ctl.json()
+                .setFailure(Failure.of(
+                        result,
+                        Notice.of("The restart of " + host.name() + " has not succeeded.")
+                                .withDetail("Standard error has that host's output.")));
+        return result;
     }
 
     private static SshTransport ssh(AgentHost host) {
@@ -185,9 +191,6 @@ final class RemoteRestart implements ClusterRestart.Login {
         }
         if (dryRun) {
             arguments.add("--dry-run");
-        }
-        if (ctl.isJson()) {
-            arguments.add("--output=json");
         }
         if (restart.allowOutage()) {
             arguments.add("--allow-outage");

@@ -87,6 +87,9 @@ public final class RestartScreen implements Console {
             if (agents.size() > 1) {
                 summarize(restart, remote);
             }
+            if (ctl.isJson()) {
+                collectResults(agents);
+            }
         }
     }
 
@@ -150,16 +153,18 @@ public final class RestartScreen implements Console {
                 agent.showResult(result);
                 return ExitCode.of(result.state());
             }
-            if (result.skipped() || ctl.isJson()) {
+            if (result.skipped()) {
                 agent.showResult(result);
-            }
-            if (!result.skipped()) {
+            } else {
                 planned.add(agent);
+                ctl.setResult(agents.get(agents.indexOf(agent)).host(), result);
             }
         }
-        if (!planned.isEmpty() && !ctl.isJson()) {
-            ctl.terminal()
-                    .print("Dry run: all gates pass. The order would be " + String.join(", ", names(planned)) + ".");
+        if (!planned.isEmpty()) {
+            Notice notice =
+                    Notice.of("Dry run: all gates pass. The order would be " + String.join(", ", names(planned)) + ".");
+            ctl.terminal().print(notice.summary());
+            ctl.json().setSummary(notice);
         }
         return ExitCode.OK;
     }
@@ -199,6 +204,21 @@ public final class RestartScreen implements Console {
         }
         NoticeLayout.format(notice, done.size() == ctl.hosts().size() ? Color.GREEN : Color.YELLOW)
                 .forEach(this::showProgress);
+        ctl.json().setSummary(notice);
+    }
+
+    /** Asks for the last operation of the task on each host, because the process there has printed only text. */
+    private void collectResults(List<ConnectedAgent> agents) {
+        for (ConnectedAgent agent : agents) {
+            try {
+                agent.operations().stream()
+                        .filter(task::includes)
+                        .findFirst()
+                        .ifPresent(operation -> ctl.setResult(agent.host(), operation));
+            } catch (CommandException ignored) {
+                // The exit status says whether the host is done.
+            }
+        }
     }
 
     private static List<String> names(List<Agent> agents) {

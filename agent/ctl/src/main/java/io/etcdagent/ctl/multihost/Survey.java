@@ -2,13 +2,21 @@ package io.etcdagent.ctl.multihost;
 
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
+import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProtocolException;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.stream.Collectors;
@@ -53,6 +61,32 @@ public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentE
             }
         }
         return responses;
+    }
+
+    /**
+     * Puts the hosts of a list that have not answered into the JSON, and returns a sentence about each. What applies to
+     * several is said once.
+     *
+     * @throws CommandException if no host has answered
+     */
+    public static List<String> reportSilent(EtcdAgentCtl ctl, Map<AgentHost, AgentException> failures)
+            throws CommandException {
+        List<String> messages = new ArrayList<>();
+        Set<String> hints = new LinkedHashSet<>();
+        failures.forEach((host, failure) -> {
+            ctl.json().setFailure(host, Failure.of(failure, ctl.steps(host)));
+            messages.add(Text.toSentence(String.valueOf(failure.getMessage())));
+            Failure.findSudoHint(failure, host).ifPresent(hints::add);
+            if (failure instanceof AgentProtocolException) {
+                hints.add("Check that etcd-agent and etcd-agentctl are the same version.");
+            }
+        });
+        messages.addAll(hints);
+        if (failures.size() == ctl.hosts().size()) {
+            throw new CommandException(
+                    ExitCode.UNREACHABLE, Notice.of("No agent responds.").withDetails(messages));
+        }
+        return messages;
     }
 
     /** Returns the report of one of the hosts, or throws its failure. */

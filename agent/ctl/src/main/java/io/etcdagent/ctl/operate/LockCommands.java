@@ -3,6 +3,7 @@ package io.etcdagent.ctl.operate;
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 import static io.etcdagent.ctl.terminal.Text.prefixed;
 
+import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -11,16 +12,20 @@ import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.LockView.HolderView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -85,7 +90,11 @@ public final class LockCommands {
         final RequestOptions.YesOption yes = new RequestOptions.YesOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            if (ctl.hosts().size() > 1) {
+                ctl.select(findOwner(ctl));
+            }
             if (operation == null) {
                 LockView lock = ctl.agent().lock();
                 ctl.print(lock, view -> formatUnlockOptions(view, ctl.steps()));
@@ -93,8 +102,8 @@ public final class LockCommands {
             }
             UnlockRequest request = new UnlockRequest(operation, reason.require("unlock"), force);
             if (force && !yes.isSet() && ctl.terminal().interactive() && !confirmRemoval(ctl, operation)) {
-                ctl.terminal().printError("The operation ID does not match. Nothing was changed.");
-                return ExitCode.FAILED;
+                throw new CommandException(
+                        ExitCode.FAILED, Notice.of("The operation ID does not match. Nothing was changed."));
             }
             return ctl.print(ctl.request(agent -> agent.unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();
@@ -102,6 +111,19 @@ public final class LockCommands {
                 lines.addAll(format(lock, ctl.steps()));
                 return lines;
             });
+        }
+
+        /** Returns the host of a list that has written the record, because the others remove it only with --force. */
+        private static Optional<AgentHost> findOwner(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
+            return Survey.of(ctl.hosts()).reports().entrySet().stream()
+                    .filter(report -> ownsRecord(report.getValue()))
+                    .map(Map.Entry::getKey)
+                    .findFirst();
+        }
+
+        private static boolean ownsRecord(HealthReport report) {
+            DisruptionView record = report.disruption();
+            return record != null && record.memberId().equals(report.node().memberId());
         }
 
         private static boolean confirmRemoval(EtcdAgentCtl ctl, String operation)

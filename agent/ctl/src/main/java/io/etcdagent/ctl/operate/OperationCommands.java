@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.operate;
 
+import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
@@ -8,9 +9,11 @@ import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.RebuildScreen;
 import io.etcdagent.ctl.multihost.RestartScreen;
+import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -18,6 +21,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.client.AgentException;
@@ -25,7 +29,9 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.UUID;
@@ -162,9 +168,9 @@ public final class OperationCommands {
         /** Runs the restart as one operation. A caller over TLS has no login on the host, so its reboot needs the hook. */
         private ExitCode runInAgent(EtcdAgentCtl ctl, OperationRequest request, boolean confirmed)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            if (ctl.hosts().size() > 1) {
-                throw CommandException.usage("With several hosts, add -- COMMAND, or use rolling-restart.");
-            }
+            ctl.requireOneHost(List.of(
+                    NextStep.forUnit(Place.HERE, "To restart all members instead", StartRollout.of(RolloutKind.RESTART))
+                            .optional()));
             OperationRunner runner = new OperationRunner(ctl);
             return confirmed
                     ? runner.run(request)
@@ -260,6 +266,11 @@ public final class OperationCommands {
                 throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.DEFRAGMENT);
             if (!cluster) {
+                ctl.requireOneHost(List.of(NextStep.forUnit(
+                                Place.HERE,
+                                "To defragment all members instead",
+                                StartRollout.of(RolloutKind.DEFRAGMENT))
+                        .optional()));
                 return new OperationRunner(ctl).run(request);
             }
             if (request.allowOutage() || request.overrides() != null) {
@@ -423,8 +434,22 @@ public final class OperationCommands {
         final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return ctl.print(cancel(ctl), operation -> OperationRunner.formatResult(operation, ctl.steps()));
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
+            if (ctl.hosts().size() > 1) {
+                ctl.select(findHost(ctl));
+            }
+            return ctl.print(
+                    ctl.host(), cancel(ctl), operation -> OperationRunner.formatResult(operation, ctl.steps()));
+        }
+
+        /** Returns the host of a list whose history has the ID, and of several one on which the request still runs. */
+        private Optional<AgentHost> findHost(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
+            return Survey.askAll(ctl.hosts(), host -> host.client().history(), new HashMap<>()).entrySet().stream()
+                    .flatMap(history -> history.getValue().requests().stream()
+                            .filter(request -> request.ids().anyMatch(known -> HistoryEntry.matches(known, id)))
+                            .map(request -> Map.entry(history.getKey(), request.endedAt() != null)))
+                    .min(Map.Entry.comparingByValue())
+                    .map(Map.Entry::getKey);
         }
 
         /** Cancels the operation with the ID, or else the latest one of the request that the history shows under it. */

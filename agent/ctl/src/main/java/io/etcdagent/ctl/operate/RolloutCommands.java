@@ -223,14 +223,14 @@ public final class RolloutCommands {
             name = "watch",
             description = {
                 "Follow the rollout until it finishes or is paused",
-                "The exit status is 0 only if the rollout succeeded."
+                "The exit status is 0 only if the rollout succeeded. With -o json, prints a line for each change."
             },
             footer = "  etcd-agentctl rollout watch")
     static final class RolloutWatchCommand implements ClusterCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            return watch(ctl, ctl.agent().rollout());
+            return watch(ctl, ctl.agent().rollout(), /* asStream= */ ctl.isJson());
         }
     }
 
@@ -320,13 +320,13 @@ public final class RolloutCommands {
             }
         }
         RolloutView initialState = submit(ctl, request);
-        return detach ? show(ctl, initialState) : watch(ctl, initialState);
+        return detach ? show(ctl, initialState) : watch(ctl, initialState, /* asStream= */ false);
     }
 
     private static ExitCode showPlan(EtcdAgentCtl ctl, RolloutView plan, boolean prompting) {
         boolean passed = plan.gates().stream().allMatch(GateView::passed);
         RolloutView shown = plan;
-        if (prompting && !ctl.isJson()) {
+        if (prompting) {
             // The agent's summary speaks of a dry run, which the operator has not asked for.
             String summary = passed
                     ? "The safety checks pass. The plan is:"
@@ -336,7 +336,8 @@ public final class RolloutCommands {
                     .notice(new Notice(summary, notice.details(), notice.next()))
                     .build();
         }
-        ctl.print(shown, view -> RolloutFormatter.format(view, ctl.now(), !prompting, ctl.steps()));
+        ctl.setResult(plan);
+        ctl.terminal().print(RolloutFormatter.format(shown, ctl.now(), !prompting, ctl.steps()));
         return passed ? ExitCode.OK : ExitCode.REFUSED;
     }
 
@@ -346,14 +347,17 @@ public final class RolloutCommands {
                 agent -> agent.startRollout(request, UUID.randomUUID().toString()));
     }
 
-    /** Shows the progress of a rollout until it finishes or is paused. */
-    private static ExitCode watch(EtcdAgentCtl ctl, RolloutView initialState)
+    /**
+     * Shows the progress of a rollout until it finishes or is paused.
+     *
+     * @param asStream whether each state is printed as a line of JSON
+     */
+    private static ExitCode watch(EtcdAgentCtl ctl, RolloutView initialState, boolean asStream)
             throws AgentException, CommandException, InterruptedException {
         Terminal terminal = ctl.terminal();
         RolloutView result;
-        if (ctl.isJson()) {
-            result =
-                    follow(ctl, initialState, rollout -> terminal.print(ctl.toJsonLine(rollout)), terminal::printError);
+        if (asStream) {
+            result = follow(ctl, initialState, ctl.json()::printLineNow, terminal::printError);
         } else if (terminal.tty()) {
             // One line per member, redrawn in place.
             try (LiveScreen screen = new LiveScreen(terminal)) {
@@ -376,13 +380,14 @@ public final class RolloutCommands {
             throw new CommandException(
                     ExitCode.FAILED,
                     Notice.of("Rollout " + initialState.id() + " has finished and was replaced by " + result.id() + ".")
-                            .withNext(NextStep.here(
-                                    "To see its result", Call.of(Call.Kind.SHOW_OPERATION, initialState.id()))));
+                            .withNext(ctl.steps()
+                                    .apply(List.of(NextStep.here(
+                                            "To see its result",
+                                            Call.of(Call.Kind.SHOW_OPERATION, initialState.id()))))));
         }
-        if (!ctl.isJson()) {
-            printHookOutput(ctl, result);
-            terminal.print(RolloutFormatter.formatResult(result, ctl.steps()));
-        }
+        ctl.setResult(result);
+        printHookOutput(ctl, result);
+        terminal.print(RolloutFormatter.formatResult(result, ctl.steps()));
         return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
     }
 

@@ -34,7 +34,8 @@ public record RestartTask(OperationRequest options, List<String> command, boolea
         return path.substring(path.lastIndexOf('/') + 1);
     }
 
-    boolean includes(OperationView operation) {
+    /** Returns whether the operation is a part of this task. */
+    public boolean includes(OperationView operation) {
         return Objects.equals(operation.requestId(), options.requestId());
     }
 }

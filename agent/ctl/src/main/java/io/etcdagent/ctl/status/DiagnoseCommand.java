@@ -1,10 +1,11 @@
 package io.etcdagent.ctl.status;
 
-import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.HostCommand;
 import io.etcdagent.ctl.core.NoticeLayout;
-import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -22,22 +23,22 @@ import picocli.CommandLine.Command;
             "Works without quorum and while etcd is down. The exit status is 1 if a problem is found."
         },
         footer = {"  etcd-agentctl diagnose", "  etcd-agentctl diagnose -o json | jq -r '.reasons[0].id'"})
-public final class DiagnoseCommand implements Subcommand {
+public final class DiagnoseCommand implements HostCommand {
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-        DiagnosisReport report = ctl.agent().diagnosis();
+    public ExitCode run(EtcdAgentCtl ctl, AgentHost host) throws AgentException {
+        DiagnosisReport report = host.client().diagnosis();
         // A consequence is worth showing only with its evidence.
         List<Reason> reasons = report.reasons().stream()
                 .filter(reason -> !reason.is(Reason.Impact.CONSEQUENCE) || reason.caution() != null)
                 .toList();
         boolean found = !report.healthy()
                 || reasons.stream().anyMatch(reason -> reason.is(Reason.Impact.PROBLEM) || reason.caution() != null);
-        ctl.print(report, view -> format(view.withReasons(reasons), found, ctl));
+        ctl.print(host, report, view -> format(view.withReasons(reasons), found, ctl, ctl.steps(host)));
         return found ? ExitCode.FAILED : ExitCode.OK;
     }
 
-    private static List<String> format(DiagnosisReport report, boolean found, EtcdAgentCtl ctl) {
+    private static List<String> format(DiagnosisReport report, boolean found, EtcdAgentCtl ctl, RemoteSteps steps) {
         List<String> lines = new ArrayList<>();
         if (!found) {
             lines.addAll(Paragraph.wrapMessage(
@@ -53,8 +54,7 @@ public final class DiagnoseCommand implements Subcommand {
             addLabeled("  Log:      ", Stream.ofNullable(reason.logLine()).toList(), ctl, lines);
             addLabeled("  Details:  ", reason.details(), ctl, lines);
             addLabeled("  Caution:  ", Stream.ofNullable(reason.caution()).toList(), ctl, lines);
-            ctl.steps()
-                    .apply(reason.next().stream()
+            steps.apply(reason.next().stream()
                             .filter(step -> !report.next().contains(step))
                             .toList())
                     .forEach(step -> lines.addAll(NoticeLayout.formatStep(step, ctl.columns())));
@@ -65,7 +65,7 @@ public final class DiagnoseCommand implements Subcommand {
                     + (report.logTail().isEmpty() ? "The etcd log is empty." : "Last lines of the etcd log:"));
             lines.addAll(NoticeLayout.indent(report.logTail()));
         }
-        lines.addAll(NoticeLayout.formatNextSteps(ctl.steps().apply(report.next()), ctl.columns()));
+        lines.addAll(NoticeLayout.formatNextSteps(steps.apply(report.next()), ctl.columns()));
         return lines;
     }
 

@@ -2,12 +2,12 @@ package io.etcdagent.ctl.status;
 
 import static io.etcdagent.ctl.terminal.Text.formatMember;
 
-import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.HostCommand;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.RemoteSteps;
-import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.Notice;
@@ -22,12 +22,12 @@ import picocli.CommandLine.Command;
             "A gate is a safety check that must pass before etcd is stopped. The exit status is 3 if a gate fails."
         },
         footer = {"  etcd-agentctl gates", "  etcd-agentctl gates -o json"})
-public final class GatesCommand implements Subcommand {
+public final class GatesCommand implements HostCommand {
 
     @Override
-    public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-        GatesReport report = ctl.agent().gates();
-        ctl.print(report, view -> format(view, ctl.steps()));
+    public ExitCode run(EtcdAgentCtl ctl, AgentHost host) throws AgentException {
+        GatesReport report = host.client().gates();
+        ctl.print(host, report, view -> format(view, ctl.steps(host)));
         return report.passed() ? ExitCode.OK : ExitCode.REFUSED;
     }
 

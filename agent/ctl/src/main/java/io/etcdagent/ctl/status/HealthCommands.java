@@ -5,6 +5,7 @@ import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.HostCommand;
 import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.core.Ways;
@@ -20,7 +21,6 @@ import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
@@ -67,7 +67,8 @@ public final class HealthCommands {
             }
             HealthReport report = ctl.host().checkHealth();
             HealthReport shown = ctl.steps().apply(detail ? report : Ways.select(report));
-            print(ctl, ctl.isJson() ? report : shown, ctl.hosts(), hasOtherWays(report) ? "diagnose" : null);
+            ctl.setResult(ctl.host(), report);
+            print(ctl, shown, ctl.hosts(), hasOtherWays(report) ? "diagnose" : null);
             return ExitCode.of(overallVerdict(report));
         }
 
@@ -77,6 +78,9 @@ public final class HealthCommands {
 
         /** Prints a report. {@code otherWays} is the subcommand that shows the rest of its plan, if any was left out. */
         private void print(EtcdAgentCtl ctl, HealthReport report, List<AgentHost> hosts, @Nullable String otherWays) {
+            if (ctl.isJson()) {
+                return;
+            }
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
                 ctl.terminal().print(formatClassic(report));
                 return;
@@ -85,25 +89,21 @@ public final class HealthCommands {
             HealthScreen screen = new HealthScreen(report, steps.command(hosts, "history"), ctl.columns());
             List<String> footer =
                     otherWays == null ? List.of() : List.of("Other ways: " + steps.command(hosts, otherWays));
-            ctl.print(
-                    report,
-                    view -> detail
-                            ? screen.formatDetail()
-                            : screen.formatSummary(steps.command(hosts, DETAIL), footer, hosts.size() > 1));
+            ctl.terminal()
+                    .print(
+                            detail
+                                    ? screen.formatDetail()
+                                    : screen.formatSummary(steps.command(hosts, DETAIL), footer, hosts.size() > 1));
         }
 
         /** Prints the health as all listed agents see it. A silent agent or a second cluster degrades the result. */
         private ExitCode askAll(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             Survey survey = Survey.of(ctl.hosts());
             Map<AgentHost, HealthReport> reports = survey.reports();
-            List<String> problems = new ArrayList<>();
-            survey.failures().values().forEach(failure -> problems.add(failure.getMessage() + "."));
+            reports.forEach(ctl::setResult);
+            List<String> problems = new ArrayList<>(Survey.reportSilent(ctl, survey.failures()));
             if (survey.hostsByCluster().size() > 1) {
                 problems.add(survey.describeClusters());
-            }
-            if (reports.isEmpty()) {
-                throw new CommandException(
-                        ExitCode.UNREACHABLE, Notice.of("No agent responds.").withDetails(problems));
             }
             HealthReport summary = HealthSummary.merge(reports, problems, ctl);
             if (ctl.isJson() || (detail && ctl.format != EtcdAgentCtl.OutputFormat.CLASSIC)) {
@@ -124,10 +124,8 @@ public final class HealthCommands {
         }
 
         private void printOneOfMany(EtcdAgentCtl ctl, AgentHost host, HealthReport report) {
-            if (ctl.isJson()) {
-                ctl.terminal().print(ctl.toJsonLine(report));
-            } else {
-                ctl.terminal().print(Color.BOLD.apply("==> " + host.name() + " <=="));
+            if (!ctl.isJson()) {
+                ctl.terminal().print(HostCommand.heading(host));
                 print(ctl, ctl.steps(host).apply(report), List.of(host), null);
             }
         }

@@ -4,10 +4,12 @@ import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProtocolException;
 import java.time.Duration;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -46,19 +48,14 @@ public final class HistoryCommand implements Subcommand {
                     lastFailed ? "ID and --last-failed cannot be used together." : "'" + id + "' is not an ID.");
         }
         Map<AgentHost, Timeline.Source> sources = readHistories(ctl);
-        if (sources.isEmpty()) {
-            return ExitCode.UNREACHABLE;
-        }
         if (id != null) {
             new RequestLookup(ctl, sources).show(id);
         } else if (lastFailed) {
             new RequestLookup(ctl, sources).showLastFailure();
-        } else if (!ctl.isJson()) {
-            ctl.terminal().print(Timeline.format(sources.values(), ctl.columns()));
-        } else if (ctl.hosts().size() > 1) {
-            sources.values().forEach(source -> ctl.terminal().print(ctl.toJsonLine(source.history())));
+        } else if (ctl.isJson()) {
+            sources.forEach((host, source) -> ctl.setResult(host, source.history()));
         } else {
-            sources.values().forEach(source -> ctl.print(source.history(), history -> List.of()));
+            ctl.terminal().print(Timeline.format(sources.values(), ctl.columns()));
         }
         return sources.size() == ctl.hosts().size() ? ExitCode.OK : ExitCode.DEGRADED;
     }
@@ -72,12 +69,11 @@ public final class HistoryCommand implements Subcommand {
         Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
         Map<AgentHost, Timeline.Source> sources = Survey.askAll(
                 ctl.hosts(), host -> Timeline.Source.of(host.client().history(), ctl.now()), failures);
-        failures.values()
-                .forEach(failure -> ctl.terminal()
-                        .printError(failure.getMessage() + ". Its history is missing."
-                                + (failure instanceof AgentProtocolException
-                                        ? " It may have another version of the agent."
-                                        : "")));
+        List<String> silent = Survey.reportSilent(ctl, failures);
+        if (!silent.isEmpty()) {
+            NoticeLayout.format(Notice.of("The history is incomplete.").withDetails(silent), Color.YELLOW)
+                    .forEach(ctl.terminal()::printError);
+        }
         return sources;
     }
 }

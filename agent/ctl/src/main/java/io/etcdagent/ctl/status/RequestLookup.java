@@ -51,7 +51,7 @@ record RequestLookup(EtcdAgentCtl ctl, Map<AgentHost, Timeline.Source> sources) 
                     request.get(), entry -> Timeline.formatParts(entry, Timeline.now(sources.values()), ctl.columns()));
         }
         if (operation.isPresent()) {
-            showSteps(operation.get().getKey(), operation.get().getValue(), request.isPresent());
+            showSteps(operation.get().getKey(), operation.get().getValue(), request.isPresent() && !ctl.isJson());
         } else if (request.isEmpty()) {
             showUnlistedRollout(id);
         }
@@ -79,13 +79,8 @@ record RequestLookup(EtcdAgentCtl ctl, Map<AgentHost, Timeline.Source> sources) 
 
     private void showSteps(AgentHost host, OperationView operation, boolean afterParts)
             throws CommandException, InterruptedException {
-        if (!ctl.isJson()) {
-            ctl.terminal()
-                    .print(
-                            afterParts
-                                    ? ""
-                                    : "Requested at " + operation.startedAt() + " by " + operation.requestedBy());
-        }
+        ctl.terminal()
+                .print(afterParts ? "" : "Requested at " + operation.startedAt() + " by " + operation.requestedBy());
         boolean latest = Objects.requireNonNull(sources.get(host)).history().requests().stream()
                 .flatMap(request -> request.parts().stream())
                 .noneMatch(part -> part.operationId() != null

@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /**
  * The input and output of a command. Untrusted text is safe to print, because {@link Color#render} escapes it.
@@ -65,6 +66,21 @@ public record Terminal(
         } catch (IOException e) {
             return false;
         }
+    }
+
+    /** Returns this terminal with all text on standard error, for when standard output is reserved for JSON. */
+    public Terminal toStandardError() {
+        return new Terminal(err, err, in, interactive, false, false, pipedInput);
+    }
+
+    /** Returns a builder for a child process that reads and writes where this terminal does. */
+    public ProcessBuilder attach(ProcessBuilder child) {
+        if (out.equals(err)) {
+            // Java can only reopen /dev/stderr, which fails for a socket.
+            child.command(Stream.concat(Stream.of("/bin/sh", "-c", "exec \"$@\" >&2", "sh"), child.command().stream())
+                    .toList());
+        }
+        return child.inheritIO();
     }
 
     public void print(List<String> lines) {
