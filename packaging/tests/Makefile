@@ -26,7 +26,7 @@ ci_alone := hosts-jvm remote-jvm
 
 long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
-long_clusters := golden-long guard debian runbook remote maintenance history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
+long_clusters := golden-long commands guard debian runbook remote maintenance history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence causes quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
 # These jobs run five or more JVM agents.
@@ -140,11 +140,13 @@ golden-long: build etcd-3.5
 integration-extra: build etcd-3.5
 	$(job) java 20 with_etcd 3.5 java_tests '*IT,!FaultMatrixIT' $(only_extra)
 integration-long: build etcd-3.5 promtool generator
-	$(job) java 45 with_generator with_promtool with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT' $(only_long)
+	$(job) java 45 with_generator with_promtool with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT,!EveryCommandIT' $(only_long)
 integration-3.4: build etcd-3.4 promtool
 	$(job) java 45 on_latest_jdk with_promtool with_etcd 3.4 java_tests '*IT' $(with_extra)
 readers-3.6 readers-3.7: readers-%: build etcd-%
 	$(job) java 8 with_etcd $* java_tests MvccStoreIT,WalReaderIT,DataReaderIT,UsageReaderIT $(with_long)
+commands: packages etcd-3.5
+	$(job) java 30 with_native_ctl with_etcd 3.5 java_tests EveryCommandIT $(with_long)
 faults: build etcd-3.5
 	$(job) java 40 with_etcd 3.5 java_tests FaultMatrixIT $(with_extra) -Dfaults=all
 double-failures: build etcd-3.5

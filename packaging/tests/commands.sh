@@ -112,6 +112,12 @@ with_etcd() {
     etcd=$(etcd_directory "$1") && PATH=$etcd:$PATH ETCD_AGENT_TEST_ETCD_BIN=$etcd "${@:2}"
 }
 
+# with_native_ctl COMMAND…: the locale lets the tests' JVM pass arguments outside ASCII.
+with_native_ctl() {
+    dpkg-deb --extract packaging/target/etcd-agent_*.deb native &&
+        LC_ALL=C.UTF-8 "$@" -Dctl.program="$PWD/native/usr/bin/etcd-agentctl"
+}
+
 with_promtool() { PATH=$PATH:$(promtool_directory) "$@"; }
 with_generator() { PATH=$PATH:$(generator_directory) "$@"; }
 

@@ -158,6 +158,47 @@ scenario_remote_roles_and_addresses() {
         assert exits_with 2 remotely stop
 }
 
+scenario_remote_rolling_restart_with_curl() {
+    expected_down=("${cluster_hosts[@]}")
+    assert exits_with 0 on_host host1 sh -ec "$(grep '^curl ' "$root/protocol/README.md")" || return 1
+    assert [ "$(tail -n 1 <<<"$output" | json_value 'document["state"]')" = succeeded ]
+}
+
+scenario_remote_list_in_variable() {
+    local command with_list=(env ETCD_AGENTCTL_HOST="$ssh_hosts" etcd-agentctl)
+    assert create_operator || return 1
+    for command in 'backup now' 'backup verify' 'backup list' diagnose gates unlock; do
+        # shellcheck disable=SC2086 # split into words
+        assert exits_with 0 on_admin "${with_list[@]}" $command || return 1
+        log "$output"
+    done
+    assert exits_with 2 on_admin "${with_list[@]}" stop --dry-run || return 1
+    log "$output"
+    command=$(grep -o 'etcd-agentctl stop .*' <<<"$output")
+    assert exits_with 0 on_admin env ETCD_AGENTCTL_HOST="$ssh_hosts" sh -c "${command/HOST/ssh://deploy@host2}" || return 1
+
+    # This user has neither the agent's group nor a sudo rule.
+    assert for_each_host add_login stranger || return 1
+    for command in health history 'backup list' members; do
+        # shellcheck disable=SC2086 # split into words
+        assert exits_with 6 on_admin etcd-agentctl --host "${ssh_hosts//deploy/stranger}" $command || return 1
+        log "$output"
+        assert [ "$(grep -c 'sudo is used' <<<"$output")" = 1 ] || return 1
+    done
+}
+
+# The command's own output must not get into the document.
+scenario_remote_json_is_one_document() {
+    local document
+    expected_down=("${cluster_hosts[@]}")
+    assert create_operator || return 1
+    document=$(on_admin etcd-agentctl --host "$sudo_hosts" -o json restart --settle 0 -- echo patched) || fail "$document" || return 1
+    assert [ "$(json_value '*sorted(part["host"] + "=" + part["result"]["state"] for part in document["hosts"])' <<<"$document")" = \
+        'host1=succeeded host2=succeeded host3=succeeded' ] || return 1
+    document=$(on_host host2 etcd-agentctl -o json restart --settle 0 -- sh -c 'echo broken; exit 3' </dev/null)
+    assert [ "$(json_value 'document["problem"]["detail"]' <<<"$document")" = 'The command failed with exit status 3.' ]
+}
+
 scenario_remote_hook_fails() {
     local name
     assert create_operator && assert for_each_host install_cluster_key && assert make_leader host1 && expected_down=("$(first_follower)") || return 1
@@ -210,6 +251,9 @@ scenario_remote_restore_running_cluster() {
 # --- Fixtures --------------------------------------------------------------------------------------
 
 restart_with_reinstall() { exits_with 0 ctl "$1" restart --settle 0 -- sh -c "$reinstall"; }
+
+# json_value PYTHON_EXPRESSION: fails unless standard input is one JSON document.
+json_value() { python3 -c "import json, sys; document = json.load(sys.stdin); print($1)"; }
 
 remotely() { on_admin etcd-agentctl --host "$ssh_hosts" "$@"; }
 

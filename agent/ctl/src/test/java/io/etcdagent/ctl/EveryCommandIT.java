@@ -65,6 +65,7 @@ final class EveryCommandIT extends CtlFixture {
     }
 
     @Test
+    @Tag("ci")
     void noAgent_keepsTheRules() throws Exception {
         Path file = Files.writeString(directory.resolve("etcd.db"), "not a database");
         CommandLines lines = new CommandLines(
@@ -108,7 +109,7 @@ final class EveryCommandIT extends CtlFixture {
     }
 
     @Test
-    @Tag("ci")
+    @Tag("long")
     void listOfHosts_isAcceptedOrTheHostIsAskedFor() throws Exception {
         TestCertificates ca = TestCertificates.create(directory);
         IssuedCertificate client = ca.issue(AgentsSetup.OPERATOR, List.of("DNS:operator"));
