@@ -65,6 +65,21 @@ final class Program {
     private static native void releaseFilePages();
 
     /**
+     * Fails the build unless the binary will encode file names and the arguments of child processes as UTF-8. It keeps
+     * the encoding of the builder's locale, whatever the locale at run time.
+     */
+    static final class EncodingCheck implements Feature {
+
+        @Override
+        public void afterRegistration(AfterRegistrationAccess access) {
+            String encoding = System.getProperty("sun.jnu.encoding");
+            if (!encoding.equals("UTF-8")) {
+                throw new IllegalStateException("The builder needs the locale C.UTF-8, but runs with " + encoding);
+            }
+        }
+    }
+
+    /**
      * Registers classes for reflection based on their type and package, so that no explicit list has to be maintained.
      * Libraries provide their own reflection metadata in their jars.
      */

@@ -175,15 +175,15 @@ run_builder() {
     local linker_options library
     linker_options=("-H:NativeLinkerOption=-Wl,-rpath,\$ORIGIN" "-H:NativeLinkerOption=$work/out/libjvm.so")
     for library in "${jdk_libraries[@]}"; do linker_options+=("-H:NativeLinkerOption=$work/out/lib$library.so"); done
-    # The JDK's patch release may differ from the builder's.
+    # The binary inherits the builder's encoding of file names. The JDK's patch release may differ from the builder's.
     # shellcheck disable=SC2046 # split into options
-    JVMCI_VERSION_CHECK=ignore "$jdk/bin/java" @"$work/builder.options" \
+    LC_ALL=C.UTF-8 JVMCI_VERSION_CHECK=ignore "$jdk/bin/java" @"$work/builder.options" \
         --module org.graalvm.nativeimage.builder/com.oracle.svm.hosted.NativeImageGeneratorRunner \
         -imagecp "$work/classes:$class_path" -H:Class=Program -H:Name=etcd-agent -H:Path="$work/out" -H:TempDirectory="$work/tmp" \
         -H:CLibraryPath="$work/c,$here" -H:ImageBuildID=00000000-0000-4000-8000-000000000000 \
         -H:FallbackThreshold=0 -H:+UnlockExperimentalVMOptions "${linker_options[@]}" \
-        -H:Features="Program\$Reflection" -H:Optimize=s -H:MicroArchitecture="$minimum_cpu" -H:-UseContainerSupport -H:-ParseRuntimeOptions \
-        -H:-DeleteLocalSymbols -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
+        -H:Features="Program\$EncodingCheck,Program\$Reflection" -H:Optimize=s -H:MicroArchitecture="$minimum_cpu" -H:-UseContainerSupport \
+        -H:-ParseRuntimeOptions -H:-DeleteLocalSymbols -H:EnableMonitoringFeatures=threaddump -R:+ExitOnOutOfMemoryError $(library_options)
 }
 
 # Checks that the native binary has every command and option, by comparing its completion script with that of the JVM.
