@@ -56,7 +56,7 @@ final class SshLogin {
         sessionOptions.addAll(options);
         List<String> command = command(sessionOptions);
         command.add(remoteCommand);
-        return new ProcessBuilder(command);
+        return ChildProcesses.withCallerEnvironment(command);
     }
 
     private static @Nullable Path newSocketPath() {
@@ -88,7 +88,7 @@ final class SshLogin {
 
     /** Sends a request to the master, and returns whether one has accepted it. Opens no connection to the host. */
     private boolean control(String request) throws IOException {
-        Process process = new ProcessBuilder(command(List.of("-O", request)))
+        Process process = ChildProcesses.withCallerEnvironment(command(List.of("-O", request)))
                 .redirectOutput(Redirect.DISCARD)
                 .redirectError(Redirect.DISCARD)
                 .start();

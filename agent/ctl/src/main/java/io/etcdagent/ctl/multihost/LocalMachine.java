@@ -6,6 +6,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.client.ChildProcesses;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.time.Duration;
@@ -24,7 +25,7 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
         String line = command.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
         terminal.printError(
                 Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
-        ProcessBuilder builder = terminal.attach(new ProcessBuilder(command));
+        ProcessBuilder builder = terminal.attach(ChildProcesses.withCallerEnvironment(command));
         // etcd and the agent would take a variable that begins with ETCD_ for a setting.
         builder.environment().put("MEMBER_NAME", node.memberName());
         builder.environment().put("MEMBER_HOST", node.host());

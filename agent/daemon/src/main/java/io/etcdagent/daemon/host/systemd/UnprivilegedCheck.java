@@ -39,8 +39,10 @@ public final class UnprivilegedCheck {
         if (service.runsAsRoot() || lookUp("--user", service.user()).equals(ROOT_UID)) {
             return Optional.empty();
         }
+        // A command's locale is C, in which a JVM cannot open a file whose name is not ASCII.
+        List<String> argv = new ArrayList<>(List.of("env", "LC_ALL=C.UTF-8"));
         // Without a new session, the child could inject input into root's terminal (TIOCSTI).
-        List<String> argv = new ArrayList<>(List.of("setsid", "--wait", "setpriv", "--no-new-privs"));
+        argv.addAll(List.of("setsid", "--wait", "setpriv", "--no-new-privs"));
         argv.addAll(credentialOptions(service));
         argv.add("--");
         argv.addAll(currentCommandLine());
