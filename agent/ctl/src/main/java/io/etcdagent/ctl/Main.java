@@ -15,6 +15,7 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.core.Utf8Input;
 import io.etcdagent.ctl.data.AuthCommands;
 import io.etcdagent.ctl.data.DataCommands;
 import io.etcdagent.ctl.data.DbCommand;
@@ -49,6 +50,7 @@ import java.io.PrintWriter;
 import java.io.StringWriter;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.InvalidPathException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
@@ -290,6 +292,7 @@ public final class Main {
         shortenHelp(commandLine);
         return commandLine
                 .registerConverter(Duration.class, Main::parseDuration)
+                .registerConverter(Path.class, Main::parsePath)
                 // Under a sudo rule, "@FILE" would reveal a file of root in an error message.
                 .setExpandAtFiles(false)
                 .setCaseInsensitiveEnumValuesAllowed(true)
@@ -383,6 +386,14 @@ public final class Main {
                         "expected a duration such as 500ms, 30s, 5m or 6h, but was '" + text + "'"));
     }
 
+    private static Path parsePath(String text) {
+        try {
+            return Utf8Input.toPath(text);
+        } catch (InvalidPathException e) {
+            throw new TypeConversionException(e.getMessage());
+        }
+    }
+
     private int execute(ParseResult parseResult) {
         Integer help = CommandLine.executeHelpRequest(parseResult);
         if (help != null) {
@@ -400,13 +411,14 @@ public final class Main {
         if (!(commandLine.getCommand() instanceof Subcommand command)) {
             throw new ParameterException(commandLine, "Missing required subcommand");
         }
-        ExitCode code = execute(command, commandLine);
+        ExitCode code = execute(command, commandLine, parseResult.originalArgs());
         ctl.finish();
         return code.code();
     }
 
-    private ExitCode execute(Subcommand command, CommandLine commandLine) {
+    private ExitCode execute(Subcommand command, CommandLine commandLine, List<String> arguments) {
         try {
+            Utf8Input.requireValid(arguments);
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC && !(command instanceof HealthCommand)) {
                 throw CommandException.usage("-o classic is supported only by the health command.");
             }
@@ -424,7 +436,7 @@ public final class Main {
         } catch (AgentException e) {
             return ctl.report(toFailure(e, command, ctl.steps()));
         } catch (InvalidPathException e) {
-            return ctl.report(usageError(Notice.of("'" + e.getInput() + "' is not a valid file name."), commandLine));
+            return ctl.report(usageError(Notice.of(String.valueOf(e.getMessage())), commandLine));
         } catch (Exception e) {
             StringWriter trace = new StringWriter();
             e.printStackTrace(new PrintWriter(trace));

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.backup;
 
+import java.nio.file.Path;
 import static io.etcdagent.ctl.core.CommandException.usage;
 
 import io.etcdagent.ctl.core.ClusterCommand;
@@ -7,6 +8,7 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.RequestOptions;
+import io.etcdagent.ctl.core.Utf8Input;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.ReadDatabase;
@@ -20,7 +22,6 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.Download;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
@@ -112,7 +113,7 @@ public final class SnapshotCommand implements ClusterCommand {
         if (file.equals("-")) {
             throw usage("A snapshot cannot be written to standard output. For a file named '-', use './-'.");
         }
-        return new SnapshotTarget(Path.of(file).toAbsolutePath().normalize(), force);
+        return new SnapshotTarget(Utf8Input.toPath(file).toAbsolutePath().normalize(), force);
     }
 
     private NextStep suggestCommand(String meantFile) {

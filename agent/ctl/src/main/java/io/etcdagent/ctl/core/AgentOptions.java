@@ -82,7 +82,7 @@ public final class AgentOptions {
 
     /** Returns the socket of the agent on this host, regardless of the options. */
     public Path defaultSocket() {
-        return variable(SOCKET_VARIABLE).map(Path::of).orElse(DEFAULT_SOCKET);
+        return variable(SOCKET_VARIABLE).map(Utf8Input::toPath).orElse(DEFAULT_SOCKET);
     }
 
     /**
@@ -122,9 +122,9 @@ public final class AgentOptions {
             throw usage("To reach a remote agent, add --cert or set " + CERT_VARIABLE + ". Or write "
                     + SshTransport.SCHEME + address + " to use SSH.");
         }
-        Path certFile = Path.of(require(cert, "--cert", CERT_VARIABLE));
-        Path keyFile = Path.of(require(key, "--key", KEY_VARIABLE));
-        Path caFile = Path.of(require(cacert, "--cacert", CACERT_VARIABLE));
+        Path certFile = Utf8Input.toPath(require(cert, "--cert", CERT_VARIABLE));
+        Path keyFile = Utf8Input.toPath(require(key, "--key", KEY_VARIABLE));
+        Path caFile = Utf8Input.toPath(require(cacert, "--cacert", CACERT_VARIABLE));
         Transport transport = new TlsTransport(tcpAddress, certFile, keyFile, caFile);
         requireNotWorldReadable(keyFile);
         return new AgentHost(Optional.of(address), tcpAddress.host(), new AgentClient(transport, timeout));
