@@ -161,10 +161,11 @@ class AdaptScriptTest {
                 read(AGENT_DROP_IN));
     }
 
-    @Test
-    void remove_startInhibitor_isNamedAndKept() throws Exception {
+    @ParameterizedTest
+    @ValueSource(strings = {"default", "größe-日本"})
+    void remove_startInhibitor_isNamedAndKept(String name) throws Exception {
         assertEquals("", adapt("--remove").stderr());
-        Path inhibitor = Files.createDirectories(root.resolve("var/lib/etcd/default/.touch"));
+        Path inhibitor = Files.createDirectories(root.resolve("var/lib/etcd/" + name + "/.touch"));
 
         Command.Result result = adapt("--remove");
 

@@ -103,10 +103,15 @@ public final class ConfigWarnings {
                 .orElse("unset");
     }
 
-    /** Checks the member's addresses and TLS settings without contacting other hosts. */
+    /** Checks the member's paths, addresses and TLS settings without contacting other hosts. */
     static List<ConfigProblem> checkMember(String unit, LocalMember member) {
         List<ConfigProblem> problems = new ArrayList<>();
         EtcdSettings settings = member.settings();
+        for (SourcedValue<String> path : settings.findMalformedPaths()) {
+            problems.add(ConfigProblem.blocking(
+                    path.source() + " is not valid UTF-8, so the agent cannot open that path",
+                    "Rename the file or directory"));
+        }
         if (member.endpoint().isEmpty()) {
             problems.add(ConfigProblem.blocking(
                     unit + " has no client listener ("

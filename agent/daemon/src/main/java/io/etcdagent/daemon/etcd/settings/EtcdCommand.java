@@ -46,7 +46,8 @@ public record EtcdCommand(
                     + LAUNCHER.pattern());
 
     /** Matches an argument that a shell would not alter, apart from removing its quotes. */
-    private static final Pattern LITERAL = Pattern.compile("(?:[\\w./:,=@+%-]|\"[\\w./:,=@+%\\[\\]-]*\")+");
+    private static final Pattern LITERAL =
+            Pattern.compile("(?:[\\w./:,=@+%-]|\"[\\w./:,=@+%\\[\\]-]*\")+", Pattern.UNICODE_CHARACTER_CLASS);
 
     /** Parses {@code NAME=VALUE} assignments and skips everything else. */
     static Map<String, SourcedValue<String>> environment(List<String> assignments, String origin) {

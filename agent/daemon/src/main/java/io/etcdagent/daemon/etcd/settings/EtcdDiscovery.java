@@ -13,6 +13,7 @@ import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
 import java.io.IOException;
+import java.nio.charset.CharacterCodingException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Files;
@@ -279,6 +280,9 @@ public final class EtcdDiscovery {
             return ConfigProblem.blocking(prefix + denial.reason(), denial.remedy())
                     .about(file);
         }
+        if (e instanceof CharacterCodingException) {
+            return ConfigProblem.blocking(prefix + "it is not UTF-8").about(file);
+        }
         return ConfigProblem.blocking(prefix + (e instanceof NoSuchFileException ? "no such file" : e.getMessage()))
                 .about(file);
     }
@@ -298,7 +302,9 @@ public final class EtcdDiscovery {
     /** Reads a NUL-separated file of a process. Returns empty if it has no entries or is not readable. */
     static Optional<List<String>> readProcFile(Path proc, long pid, String file) {
         try {
-            String text = Files.readString(proc.resolve(Long.toString(pid)).resolve(file), StandardCharsets.UTF_8);
+            // Unlike readString, this does not lose all entries for one that is not UTF-8.
+            byte[] bytes = Files.readAllBytes(proc.resolve(Long.toString(pid)).resolve(file));
+            String text = new String(bytes, StandardCharsets.UTF_8);
             return text.isEmpty()
                     ? Optional.empty()
                     : Optional.of(List.of(text.replaceFirst("\0$", "").split("\0", -1)));

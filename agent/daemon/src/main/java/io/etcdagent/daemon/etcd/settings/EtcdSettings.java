@@ -24,6 +24,7 @@ import org.jspecify.annotations.Nullable;
 public final class EtcdSettings {
 
     private static final Pattern TRAILING_SLASHES = Pattern.compile("/+$");
+    private static final char REPLACEMENT_CHARACTER = 0xfffd;
 
     /** The defaults of etcd 3.4 to 3.6 (embed/config.go). */
     private static final Map<String, String> DEFAULTS = Map.of(
@@ -145,6 +146,15 @@ public final class EtcdSettings {
     /** Returns whether a setting names a file or a directory. */
     public static boolean isPath(String name) {
         return name.endsWith("-file") || name.endsWith("-dir");
+    }
+
+    /** Returns the paths that were not UTF-8. Decoding has replaced their invalid bytes, so they name other files. */
+    List<SourcedValue<String>> findMalformedPaths() {
+        return values.entrySet().stream()
+                .filter(setting -> isPath(setting.getKey()))
+                .map(Map.Entry::getValue)
+                .filter(path -> path.value().indexOf(REPLACEMENT_CHARACTER) >= 0)
+                .toList();
     }
 
     /** Replaces all values with those that {@link LastRun} has completed. */

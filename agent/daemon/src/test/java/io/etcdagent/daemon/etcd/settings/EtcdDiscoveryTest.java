@@ -12,6 +12,7 @@ import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import java.io.IOException;
 import java.net.URI;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
@@ -232,6 +233,54 @@ class EtcdDiscoveryTest {
         assertTrue(problem.blocking());
         assertTrue(problem.message().contains("etcd.yaml is not valid YAML"), problem.message());
         assertEquals(1, problem.describe().lines().count(), problem.describe());
+    }
+
+    @Test
+    void discover_configFileInLatin1_namesEncoding() throws Exception {
+        writeUnit("/usr/bin/etcd --config-file=etcd.yaml", 0, "");
+        Files.writeString(directory.resolve("etcd.yaml"), "data-dir: /srv/ä", StandardCharsets.ISO_8859_1);
+
+        assertWarned("etcd.yaml: it is not UTF-8");
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {"/bin/sh -c exec /usr/bin/etcd --data-dir=\"%s\"", "/usr/bin/nice /usr/bin/etcd --data-dir %s"})
+    void discover_launcherWithPathOutsideAscii_readsFlags(String command) throws Exception {
+        writeUnit(command.formatted("/srv/größe/日本"), 0, "");
+
+        assertEquals(
+                Path.of("/srv/größe/日本"), member().settings().dataDirectory().value());
+    }
+
+    private DiscoveryResult discoverProcessWithLatin1(String environment) throws IOException {
+        writeUnit("/usr/bin/etcd", 42, "");
+        writeFile("proc/42/cmdline", "/usr/bin/etcd\0");
+        Files.writeString(directory.resolve("proc/42/environ"), environment, StandardCharsets.ISO_8859_1);
+        return discovery(directory.resolve("proc")).discover(etcd());
+    }
+
+    @Test
+    void discover_processWithPathInLatin1_isBlocking() throws Exception {
+        List<String> problems = discoverProcessWithLatin1("ETCD_DATA_DIR=/srv/ä\0").problems().stream()
+                .filter(ConfigProblem::blocking)
+                .map(ConfigProblem::message)
+                .toList();
+
+        assertEquals(
+                List.of(
+                        "ETCD_DATA_DIR of the running process of etcd.service is not valid UTF-8, so the agent cannot open that path"),
+                problems);
+    }
+
+    @Test
+    void discover_processWithOtherVariableInLatin1_readsSettings() throws Exception {
+        DiscoveryResult result = discoverProcessWithLatin1("OWNER=Jürgen\0ETCD_DATA_DIR=/srv/etcd\0");
+
+        assertEquals(
+                Path.of("/srv/etcd"),
+                result.member().orElseThrow().settings().dataDirectory().value());
+        assertTrue(result.problems().stream().noneMatch(ConfigProblem::blocking), result.problems()::toString);
     }
 
     @Test
