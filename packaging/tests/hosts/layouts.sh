@@ -132,6 +132,60 @@ scenario_volume_missing_then_replaced() {
     assert move_while_stopped "$volume/etcd" "$(data_directory)" && assert on_host "$victim" umount "$volume" && assert switch_layout environment_file
 }
 
+# Neither the agent's unit nor cron has a locale, and ssh passes on one that may not be installed.
+scenario_names_outside_ascii() {
+    local data=/var/lib/etcd/größe backups=/var/lib/etcd/バックアップ work=/root/日本 locale
+    select_victim || return 1
+    assert on_host "$victim" mkdir "$work" || return 1
+    assert on_host "$victim" cp -a /etc/ssl/etcd/ssl /etc/ssl/etcd/証明書 || return 1
+    assert move_while_stopped "$(data_directory)" "$data" || return 1
+    assert add_drop_in "$victim" etcd-agent.service '[Service]' "Environment=ETCD_AGENT_BACKUP_DIR=$backups" || return 1
+    assert switch_layout non_ascii || return 1
+    assert exits_with 0 etcdctl_on "$victim" put /ä/日本 Größe || return 1
+
+    for locale in '' LANG=C LANG=C.UTF-8 LANG=xx_XX.UTF-8 LC_ALL=POSIX; do
+        assert exits_with 0 ctl_in "$work" "$locale" get /ä/日本 || return 1
+        assert output_contains Größe || return 1
+        assert exits_with 0 ctl_in "$work" "$locale" snapshot --force ä.db || return 1
+        assert on_host "$victim" test -s "$work/ä.db" || return 1
+    done
+    assert exits_with 0 ctl_in "$work" '' health || return 1
+    assert exits_with 0 ctl_in "$work" '' keys /ä || return 1
+    assert output_contains /ä/日本 || return 1
+    assert exits_with 0 ctl_in "$work" '' prefixes /ä || return 1
+    assert output_contains /ä/ || return 1
+    assert exits_with 0 ctl_in "$work" '' db check --file ä.db || return 1
+    assert exits_with 0 ctl_in "$work" '' db get --file ä.db /ä/日本 || return 1
+    assert output_contains Größe || return 1
+    assert exits_with 0 ctl_in "$work" '' backup now || return 1
+    assert on_host "$victim" sh -c 'test -s "$1"/etcd-*.db' sh "$backups" || return 1
+    assert exits_with 0 on_host "$victim" env -u LC_ALL etcd-agent --check-config || return 1
+    assert output_contains "$data" || return 1
+
+    # The command gets its arguments, the directory and the caller's locale unchanged.
+    assert exits_with 0 ctl_in "$work" LANG=xx_XX.UTF-8 restart --settle 0 --reason 'Größe 🔧' -- \
+        sh -c 'echo "<$1,$(pwd),$LANG,${LC_ALL-unset}>"' sh ä || return 1
+    assert output_contains "<ä,$work,xx_XX.UTF-8,unset>" || return 1
+    assert exits_with 0 ctl_in "$work" '' history || return 1
+    assert output_contains 'Größe 🔧' || return 1
+
+    # 0xe4 is an ä in Latin-1.
+    assert exits_with 2 ctl_in "$work" '' snapshot $'\xe4.db' || return 1
+    assert output_contains 'not valid UTF-8' || return 1
+    assert on_host "$victim" mkdir "$work/"$'\xe4' || return 1
+    assert exits_with 2 ctl_in "$work/"$'\xe4' '' db check --file ../ä.db || return 1
+    assert output_contains 'not valid UTF-8' || return 1
+
+    assert recover_from_rollback "$data" || return 1
+    assert move_while_stopped "$data" "$(data_directory)" || return 1
+    assert remove_drop_ins "$victim" etcd-agent.service || return 1
+    assert on_host "$victim" rm -r "$work" "$backups" /etc/ssl/etcd/証明書 || return 1
+    assert switch_layout environment_file
+}
+
+# ctl_in DIRECTORY LOCALE ARGUMENTS…: runs etcd-agentctl on the victim. LOCALE is an assignment, or empty for none.
+ctl_in() { on_host "$victim" env -C "$1" -u LC_ALL ${2:+"$2"} etcd-agentctl "${@:3}" </dev/null; }
+
 scenario_root_owned_database() {
     local directory repair
     directory=$(data_directory)
@@ -293,6 +347,13 @@ write_other_unit_layout() {
 write_unreadable_environment_file_layout() {
     install -m 0600 /dev/stdin "$1/etc/etcd/etcd.conf"
     write_etcd_unit "$1" EnvironmentFile=/etc/etcd/etcd.conf ExecStart=/usr/bin/etcd
+}
+
+# Has paths outside ASCII in a file, in a variable and in a flag, each of which the agent reads in another way.
+write_non_ascii_layout() {
+    sed -e '/^ETCD_DATA_DIR=/d; /^ETCD_TRUSTED_CA_FILE=/d' -e 's|/etcd/ssl/|/etcd/証明書/|' >"$1/etc/etcd/ä.conf"
+    write_etcd_unit "$1" EnvironmentFile=/etc/etcd/ä.conf Environment=ETCD_TRUSTED_CA_FILE=/etc/ssl/etcd/証明書/ca.pem \
+        'ExecStart=/usr/bin/nice /usr/bin/etcd --data-dir=/var/lib/etcd/größe'
 }
 
 # A stub of a container runtime, which runs etcd from /opt/image as a child process.

@@ -21,8 +21,13 @@ scenario_remote_portable_archive() {
         assert on_admin sh -c 'mkdir "$1" && tar -xf /root/ctl.tar.gz -C "$1" && ln -s "$1"/*/bin/etcd-agentctl /root/ctl' sh '/opt/my tools' || return 1
     output=$(on_admin /root/ctl health 2>&1)
     assert output_contains '--host ssh://' && assert exits_with 0 on_admin /root/ctl --host ssh://host1,ssh://host2,ssh://host3 health &&
-        assert exits_with 0 on_admin /root/ctl --host ssh://host1 snapshot /root/etcd.db &&
-        assert exits_with 0 on_admin /root/ctl db keys --file /root/etcd.db && host_destroy "$admin_host"
+        assert exits_with 0 on_admin env LC_ALL=C /root/ctl --host ssh://host1 snapshot /root/ä.db &&
+        assert exits_with 0 on_admin /root/ctl db keys --file /root/ä.db || return 1
+    # ssh forwards the caller's locale, not the one that the launcher has chosen.
+    expected_down=(host2)
+    assert exits_with 0 on_admin env LC_ALL=POSIX /root/ctl --host ssh://host2 restart --settle 0 -- sh -c 'echo "<$1,$LC_ALL>"' sh 日本 || return 1
+    assert output_contains '<日本,POSIX>' || return 1
+    host_destroy "$admin_host"
 }
 
 scenario_remote_command_through_list() {
