@@ -97,7 +97,8 @@ final class EveryCommandIT extends CtlFixture {
     @Test
     @Tag("long")
     void noQuorum_keepsTheRules() throws Exception {
-        try (GoldenCluster cluster = new GoldenCluster(3)) {
+        // A start waits that long for the quorum.
+        try (GoldenCluster cluster = new GoldenCluster(AgentsSetup.of(3), Map.of("ETCD_AGENT_VERIFY_TIMEOUT", "15"))) {
             TestAgent agent = cluster.node(1).agent();
             CommandLines lines = new CommandLines(commands, samples(cluster, agent), directory);
             cluster.node(2).agent().destroyEtcd();
@@ -179,10 +180,11 @@ final class EveryCommandIT extends CtlFixture {
     /** Returns our commands in a text, with the placeholders and the examples' values replaced as an operator would. */
     private static List<String> findCommands(String text, Map<String, String> samples) {
         return PRINTED_COMMAND
-                .matcher(text)
+                // The lines of JSON repeat the text.
+                .matcher(text.replaceAll("(?m)^ *[{\"].*", ""))
                 .results()
                 .map(match -> match.group(1) == null ? match.group(2) : match.group(1))
-                .map(line -> line.replaceAll("--host \\S+ ", "")
+                .map(line -> line.replaceAll("--host \\S+ | --host \\S+$", "")
                         .replaceAll("^COMMAND", "health")
                         .replaceAll(" -- .*", " -- true")
                         .replaceAll("https?://10\\.\\S+", samples.get("ENDPOINT"))
@@ -216,7 +218,6 @@ final class EveryCommandIT extends CtlFixture {
         for (TestAgent host : cluster.agents().all()) {
             Commands.writeScript(host.hookDirectory().resolve("patch"), "true");
         }
-        environment.put("COLUMNS", "2000");
         String socket = "--socket=" + agent.socket();
         Path file = directory.resolve("etcd.db");
         assertEquals(0, ctl(socket, "snapshot", file.toString()).exitCode());
@@ -226,7 +227,7 @@ final class EveryCommandIT extends CtlFixture {
             assertEquals(0, ctl(socket, "defragment", "--cluster", "--yes").exitCode());
             samples.put("a rollout", agent.client().rollout().id());
         }
-        assertEquals(0, ctl(socket, "start", "--settle=0").exitCode());
+        assertEquals(0, ctl(socket, "defragment", "--allow-outage").exitCode());
         cluster.awaitIdle();
         samples.put("ID", agent.client().operations().operations().get(0).id());
         samples.put("FILE", file.toString());
