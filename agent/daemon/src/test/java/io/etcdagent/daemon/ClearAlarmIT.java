@@ -203,6 +203,15 @@ final class ClearAlarmIT {
         return agent.awaitResult(agent.submit(request(false)));
     }
 
+    /** A restarted agent reports the cluster's health before it has identified its member, which an operation needs. */
+    private static void awaitLocalMember(TestAgent agent) {
+        Await.until(
+                agent.name() + " has identified its member",
+                TIMEOUT,
+                () -> agent.client().gates(),
+                report -> !report.memberId().isEmpty());
+    }
+
     private static void assertRefusedBy(GateId gate, OperationView result) {
         assertEquals(OperationState.REFUSED, result.state(), result.message());
         assertEquals(
@@ -378,6 +387,7 @@ final class ClearAlarmIT {
         FaultPoints points = FaultPoints.of(agent);
         points.arm("defragment.after");
         FaultInjectingAgent.restartAsProcess(agent);
+        awaitLocalMember(agent);
         agent.submit(request(false));
         points.awaitReached();
         assertThrows(
@@ -387,6 +397,7 @@ final class ClearAlarmIT {
         points.disarm();
         agent.start();
         agent.awaitReady();
+        awaitLocalMember(agent);
         assertEquals("NOSPACE", alarms().get(0).alarm());
         // The restarted agent cannot publish its free disk space during the alarm, so other agents must not defragment
         // the restarted agent's member.
