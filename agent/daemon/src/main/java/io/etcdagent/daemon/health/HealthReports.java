@@ -135,10 +135,12 @@ public record HealthReports(
                 .isPresent();
         Optional<Concern> maintenance =
                 PlannedWork.describe(cluster.sharedState().disruption(), rollout, view, staleAfter);
+        Optional<Concern> missingVolume =
+                Concerns.describeMissingVolume(localChecks.preflight().latestReport(), view, spelling);
         return Concerns.of(
                 observation,
                 verdicts.node(),
-                new Concerns.Inputs(maintenance, others, diagnosis, suspectsChange, upgrading));
+                new Concerns.Inputs(maintenance, others, diagnosis, missingVolume, suspectsChange, upgrading));
     }
 
     private List<CheckView> checks(ClusterView view) {

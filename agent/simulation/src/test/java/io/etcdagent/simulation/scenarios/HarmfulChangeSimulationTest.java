@@ -14,6 +14,7 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.simulation.etcd.AcknowledgedWrite;
 import io.etcdagent.simulation.etcd.EtcdData;
@@ -122,7 +123,18 @@ class HarmfulChangeSimulationTest {
         host.powerOn();
         scheduler.sleep(Duration.ofMinutes(6), "let the agent repeat its checks");
 
-        assertEquals(List.of("volume-not-mounted"), diagnose(host));
+        // A member that is down also has the consequences of that.
+        assertEquals(
+                size == 1
+                        ? List.of("volume-not-mounted")
+                        : List.of("volume-not-mounted", "volume-not-mounted", "unit-state", "preflight"),
+                diagnose(host));
+        assertEquals(
+                List.of("volume-not-mounted"),
+                host.diagnosis().reasons().stream()
+                        .filter(reason -> !reason.is(Reason.Impact.CONSEQUENCE))
+                        .map(Reason::id)
+                        .toList());
         assertEquals(
                 Statistics.Outcome.REFUSED,
                 shell(fixture).run(host, "etcd-agentctl recover").outcome());
@@ -131,7 +143,7 @@ class HarmfulChangeSimulationTest {
         host.restoreDataImage(volume);
         scheduler.sleep(Duration.ofMinutes(6), "let the agent repeat its checks");
         // The single member has served without its data, which an operator must accept.
-        assertEquals(fixture.hosts.size() == 1 ? List.of("lost-writes") : List.of(), diagnose(host));
+        assertEquals(fixture.hosts.size() == 1 ? List.of("lost-writes", "rolled-back") : List.of(), diagnose(host));
     }
 
     @Test

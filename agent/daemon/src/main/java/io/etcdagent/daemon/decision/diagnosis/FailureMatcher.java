@@ -224,7 +224,12 @@ final class FailureMatcher {
         for (Finding finding : cluster.findings()) {
             Rank rank = finding.rank(cluster);
             boolean ownEvidence = finding.symptom().isEvidence() && !finding.isReported();
+            // It would speak of deleted files, while the preflight has the cause.
+            boolean unmounted = finding.symptom() == Symptom.PREFLIGHT
+                    && !finding.isReported()
+                    && evidence.context().preflight().has(PreflightFinding.Kind.VOLUME_NOT_MOUNTED);
             if (finding.symptom() != Symptom.DOWN
+                    && !unmounted
                     && (!finding.is(Symptom.Category.WARNING) || rank.harm() != Harm.NONE || ownEvidence)) {
                 matches.add(new Match(
                         FailureCatalog.of(finding, cluster),

@@ -3,6 +3,8 @@ package io.etcdagent.daemon.decision.report;
 import io.etcdagent.daemon.decision.assessment.Assessment;
 import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
 import io.etcdagent.daemon.decision.diagnosis.Recommendation;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
@@ -12,6 +14,7 @@ import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.cluster.Rank;
 import io.etcdagent.daemon.observation.cluster.Rank.Harm;
 import io.etcdagent.daemon.observation.cluster.Symptom;
+import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
@@ -22,7 +25,10 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.BinaryOperator;
 import java.util.function.Function;
+import java.util.function.Predicate;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 
 /**
@@ -44,6 +50,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
      * @param maintenance that a member is or may be down for maintenance, which degrades the cluster
      * @param fromChecks the warnings, and the problems that degrade only this node
      * @param diagnosis why the local member is unhealthy, and what follows from that
+     * @param missingVolume that the local member runs although the volume with its data is not mounted
      * @param suspectsChange whether the next step is about a change since a member last worked
      * @param upgrading whether an upgrade is running, during which mixed versions are expected
      */
@@ -51,6 +58,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
             Optional<Concern> maintenance,
             List<Concern> fromChecks,
             List<Concern> diagnosis,
+            Optional<Concern> missingVolume,
             boolean suspectsChange,
             boolean upgrading) {
 
@@ -93,10 +101,34 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
                                 .map(check ->
                                         check.consequenceIf(all.stream().anyMatch(problem -> covers(problem, check)))))
                 .toList();
-        return new Concerns(
+        Concerns concerns = new Concerns(
                 addWarnings(all, warnings, view, inputs.suspectsChange()),
                 sort(List.of(dataLoss, quorum, alarms, findings, members, maintenance)),
                 sort(List.of(dataLoss, ownFindings, host, checks)));
+        return inputs.missingVolume()
+                .map(volume -> concerns.blameVolume(volume, view))
+                .orElse(concerns);
+    }
+
+    /**
+     * Puts the volume in the place of what only shows its absence. An etcd on the bare mount point looks as if it had
+     * lost its writes, but they are on the volume.
+     */
+    private Concerns blameVolume(Concern volume, ClusterView view) {
+        Predicate<Concern> isEffect = concern -> switch (concern.id()) {
+            case LOST_WRITES -> true;
+            case ROLLED_BACK, PREFLIGHT, VOLUME_NOT_MOUNTED ->
+                view.localMember().filter(concern::isAbout).isPresent();
+            default -> false;
+        };
+        // The harm is the same, whatever its cause is called.
+        Concern cause = volume.asProblem(all.stream()
+                .filter(isEffect)
+                .map(Concern::rank)
+                .reduce(volume.rank(), BinaryOperator.minBy(Comparator.naturalOrder())));
+        UnaryOperator<List<Concern>> replace = concerns -> sort(List.of(
+                List.of(cause), concerns.stream().filter(isEffect.negate()).toList()));
+        return new Concerns(replace.apply(all), replace.apply(cluster), replace.apply(node));
     }
 
     /** Returns the cause that a diagnosis has found for the local member, and any writes that its plan would give up. */
@@ -121,6 +153,22 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
                         .about(state.member().map(Member::id).stream().toList())
                         .local())
                 .toList();
+    }
+
+    /** Returns the value for {@link Inputs#missingVolume}. Why a member does not run is left to the diagnosis. */
+    public static Optional<Concern> describeMissingVolume(
+            PreflightReport preflight, ClusterView view, Spelling spelling) {
+        return preflight.findings().stream()
+                .filter(finding -> finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED
+                        && view.localId().flatMap(view::status).isPresent())
+                .findFirst()
+                .map(finding -> Concern.of(
+                                DiagnosisId.VOLUME_NOT_MOUNTED,
+                                Harm.IMPAIRMENT,
+                                finding.message() + " etcd is running without it.")
+                        .withSteps(spelling.spell(finding.nextSteps()))
+                        .about(view.localId().stream().toList())
+                        .local());
     }
 
     /** Returns a copy in which each concern has the given steps. */

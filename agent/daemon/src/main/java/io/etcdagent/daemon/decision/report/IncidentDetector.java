@@ -237,7 +237,8 @@ final class IncidentDetector {
     private boolean isDegradation(Concern concern, List<Member> members, ClusterView view) {
         if (concern.finding().isEmpty()) {
             return switch (concern.id()) {
-                case TWO_CLUSTERS, OTHER_CLUSTER, LOST_WRITES, ROLLED_BACK, NO_SPACE, CORRUPT -> true;
+                case TWO_CLUSTERS, OTHER_CLUSTER, LOST_WRITES, ROLLED_BACK, VOLUME_NOT_MOUNTED, NO_SPACE, CORRUPT ->
+                    true;
                 default -> Warnings.isAboutHost(concern.id());
             };
         }

@@ -301,6 +301,7 @@ class VerdictsTest {
                         Concern.of(DiagnosisId.MAINTENANCE, Rank.Harm.IMPAIRMENT, "m2 is stopped for maintenance.")),
                 List.of(Concern.of(DiagnosisId.DISK_FREE, Rank.Harm.IMPAIRMENT, "The disk is full.")),
                 List.of(),
+                Optional.empty(),
                 false,
                 false);
         HealthReport degraded = TestReports.of(threeMembers().observation(), RECENT_AGE, additional);
