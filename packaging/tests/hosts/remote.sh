@@ -216,6 +216,55 @@ scenario_remote_hook_fails() {
         assert exits_with 0 remotely rollout abort
 }
 
+# Each mistake is made, predicted and repaired within seconds, long before the periodic preflight would notice it.
+scenario_remote_dry_run_predicts_rollout() {
+    local drop_in=/etc/systemd/system/etcd.service.d/typo.conf
+    assert create_operator || return 1
+    assert make_leader host2 || return 1
+
+    assert append_setting ETCD_QUOTA_BACKEND_BYTES=8G host2 || return 1
+    assert rollout_would_pause 'quota-backend-bytes' || return 1
+    assert output_lacks 8G || return 1
+    assert exits_with 3 on_admin sh -c "$(grep -o 'etcd-agentctl --host .* restart --dry-run' <<<"$output")" || return 1
+    assert output_contains 'invalid value "8G"' || return 1
+    assert rollout_would_pause 'quota-backend-bytes' --if-required || return 1
+    assert exits_with 3 ctl host1 rolling-restart --yes || return 1
+    log "$output"
+    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" restart --dry-run -- true || return 1
+    log "$output"
+    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" restart -- true || return 1
+    log "$output"
+    assert output_contains 'Restart refused because of host2' || return 1
+    assert exits_with 0 ctl host2 rolling-restart --members host1,host3 --dry-run || return 1
+    assert on_host host2 sed -i /QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd || return 1
+
+    assert append_setting ETCD_CERT_FILE=/etc/ssl/etcd/ssl/renewed.pem host2 || return 1
+    assert rollout_would_pause 'certificate or key' || return 1
+    assert on_host host2 sed -i /renewed.pem/d /etc/default/etcd || return 1
+
+    assert append_setting ETCD_DATA_DIR=/var/lib/etcd/elsewhere host2 || return 1
+    assert rollout_would_pause 'its data' || return 1
+    assert on_host host2 sed -i /elsewhere/d /etc/default/etcd || return 1
+
+    on_host host2 install -D -m 0644 /dev/stdin "$drop_in" <<<$'[Service]\nExecStart=\nExecStart=/usr/bin/ectd'
+    assert rollout_would_pause 'whether a restart is required' --if-required || return 1
+    assert on_host host2 systemctl daemon-reload || return 1
+    assert rollout_would_pause 'would not start' || return 1
+    assert on_host host2 sh -c 'rm "$1" && systemctl daemon-reload' sh "$drop_in" || return 1
+
+    assert exits_with 0 remotely rolling-restart --dry-run || return 1
+    log "$output"
+    assert [ "$(grep -c 'Dry run' <<<"$output")" = 1 ] || return 1
+    assert verify_report
+}
+
+# rollout_would_pause CAUSE [OPTION]
+rollout_would_pause() {
+    exits_with 3 remotely rolling-restart --dry-run "${@:2}" || return 1
+    log "$output"
+    output_contains 'Would pause at host2: ' && output_contains "$1"
+}
+
 scenario_remote_causes_without_quorum() {
     assert create_operator && assert make_leader host1 && assert on_host host2 systemctl stop etcd &&
         assert on_host host3 sh -c 'chmod 0 /etc/ssl/etcd/ssl/member-host3-key.pem; systemctl restart --no-block etcd' || return 1

@@ -420,9 +420,10 @@ paths:
       x-role: operate
       summary: Restart, upgrade or defragment the cluster members one at a time
       description: |
-        Returns once the gates are checked, which can take a minute for an upgrade. Refused while another rollout is
-        running or paused. A dry run returns the plan in state planned, whether or not the gates pass. The plan of an
-        upgrade has one failed gate for each finding, so a name can occur more than once. Takes no query parameters.
+        Returns once the gates are checked, which can take a minute: every host whose member is to be restarted runs its
+        preflight. Refused while another rollout is running or paused. A dry run returns the plan in state planned,
+        whether or not the gates pass. The plan has one failed gate for each finding, so a name can occur more than
+        once. Takes no query parameters.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -510,7 +511,8 @@ paths:
       description: |
         Failed members are retried. When retrying this request after a lost response, set `pausedSince` to avoid
         resuming a later pause caused by a new failure. A rollout with a hook is refused with 409 unless this agent's
-        cluster key authenticates it. Takes no query parameters.
+        cluster key authenticates it. Any rollout is refused with 409 if the preflight of a member that is yet to be
+        restarted fails, which can take 20 seconds to find out. Takes no query parameters.
       requestBody:
         required: true
         content:

@@ -57,6 +57,7 @@ public sealed interface Action {
                     .withMember(request.member())
                     .withBackup(request.backup())
                     .withAllowOutage(request.allowOutage())
+                    .withIfRequired(request.ifRequired())
                     .withDryRun(request.dryRun());
             if (!spelled.equals(request)) {
                 throw new IllegalArgumentException("A step cannot have all options of " + request);
@@ -83,6 +84,9 @@ public sealed interface Action {
             }
             if (request.allowOutage()) {
                 words.add("--allow-outage");
+            }
+            if (request.ifRequired()) {
+                words.add("--if-required");
             }
             if (request.dryRun()) {
                 words.add("--dry-run");

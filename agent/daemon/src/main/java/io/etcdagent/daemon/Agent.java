@@ -108,6 +108,7 @@ import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.DefragmentScheduler;
 import io.etcdagent.daemon.operation.rollout.EndedRollouts;
 import io.etcdagent.daemon.operation.rollout.HostChecks;
+import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
 import io.etcdagent.daemon.operation.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.operation.rollout.RolloutHistory;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
@@ -567,6 +568,8 @@ public final class Agent implements AutoCloseable {
                         host.hooks(),
                         upgradeCheck,
                         time),
+                new PreflightSurvey(
+                        cluster.sharedState(), keys, CALL_TIMEOUT, registry, preflightMonitor, host.hooks(), time),
                 new UpgradeSteps(services.localEtcd(), services.observer(), upgradeCheck, backups, time),
                 platform.rolloutGateTimeout());
     }

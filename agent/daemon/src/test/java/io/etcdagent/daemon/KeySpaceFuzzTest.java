@@ -22,6 +22,7 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports.Report;
 import io.etcdagent.daemon.operation.rollout.HostChecks;
+import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
 import io.etcdagent.daemon.operation.rollout.RolloutStore.CurrentPointer;
 import io.etcdagent.daemon.operation.rollout.StoredRollouts;
 import io.etcdagent.daemon.testing.FakeTime;
@@ -78,6 +79,10 @@ final class KeySpaceFuzzTest {
         ROLLOUT(KEYS.rollout("r1"), StoredRollouts.sample("r1")),
         UPGRADE(KEYS.rollout("r1"), StoredRollouts.upgradeSample("r1")),
         HOST_CHECK(KEYS.hostCheckRequest(), new HostChecks.SignedValue("request", "5e1f")),
+        PREFLIGHT(
+                KEYS.preflightAnswers() + "a1",
+                new PreflightSurvey.Answer(
+                        1, new PreflightSurvey.Blocker("NO_DATA", List.of("data-dir"), true, false), false, false)),
         CURRENT_ROLLOUT(KEYS.currentRollout(), new CurrentPointer("r1")),
         HIGH_WATER(
                 KEYS.highWaterMarks() + "a1",

@@ -160,8 +160,12 @@ public final class AgentClient {
      * @param idempotencyKey a caller-chosen key, to be reused for retries
      */
     public RolloutView startRollout(RolloutRequest request, String idempotencyKey) throws AgentException {
-        AgentClient client = request.hook() != null ? new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT)) : this;
-        return client.post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
+        return forHostChecks().post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
+    }
+
+    /** Returns a client that waits while every host checks itself. */
+    private AgentClient forHostChecks() {
+        return new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT));
     }
 
     /** Returns the active or most recent rollout, or throws {@link AgentProblemException} if there is none. */
@@ -186,7 +190,7 @@ public final class AgentClient {
 
     /** Resumes the rollout and retries failed members. */
     public RolloutView resumeRollout(RolloutChangeRequest request) throws AgentException {
-        return post(Routes.RESUME_ROLLOUT, request, Optional.empty(), RolloutView.class);
+        return forHostChecks().post(Routes.RESUME_ROLLOUT, request, Optional.empty(), RolloutView.class);
     }
 
     /** Aborts the rollout. A member that is already down is still started again. */

@@ -66,8 +66,10 @@ public final class RestartScreen implements Console {
         if (task.options().dryRun()) {
             return dryRun(agents, restart);
         }
+        if (task.reboot() || agents.size() > 1) {
+            requireStartable(agents);
+        }
         if (task.reboot()) {
-            requireBootable(agents);
             List<Agent> order = restart.order();
             if (!confirmed && !confirm(order)) {
                 return ctl.reportNotConfirmed();
@@ -169,15 +171,16 @@ public final class RestartScreen implements Console {
         return ExitCode.OK;
     }
 
-    /** Refuses if a member would not come back from the boot. The other gates may pass by the time of its turn. */
-    private void requireBootable(List<ConnectedAgent> agents) throws CommandException, InterruptedException {
+    /** Refuses if a member would not come back. The other gates may pass by the time of its turn. */
+    private void requireStartable(List<ConnectedAgent> agents) throws CommandException, InterruptedException {
         for (ConnectedAgent agent : agents) {
             List<GateView> failed = agent.run(task.dryRun()).gates().stream()
                     .filter(gate -> !gate.passed() && (gate.is(GateId.START_AT_BOOT) || gate.is(GateId.PREFLIGHT)))
                     .toList();
             if (!failed.isEmpty()) {
                 throw CommandException.refused(
-                        Notice.of("Reboot refused because of " + agent.node().memberName() + ". Nothing was stopped."),
+                        Notice.of((task.reboot() ? "Reboot" : "Restart") + " refused because of "
+                                + agent.node().memberName() + ". Nothing was stopped."),
                         ctl.steps(agent.host()).applyToGates(failed));
             }
         }

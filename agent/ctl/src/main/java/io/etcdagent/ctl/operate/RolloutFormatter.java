@@ -52,12 +52,14 @@ public final class RolloutFormatter {
         }
         lines.addAll(formatUpgrade(rollout));
         lines.addAll(formatMembers(rollout, now, /* brief= */ false));
+        // Beside a failure, the gates that pass would push the outcome off the screen.
+        List<GateView> failed =
+                rollout.gates().stream().filter(gate -> !gate.passed()).toList();
         List<String> gates = withPassedGates
-                ? NoticeLayout.formatAllGates(rollout.gates())
+                ? NoticeLayout.formatAllGates(failed.isEmpty() ? rollout.gates() : failed)
                 : NoticeLayout.formatFailedGates(rollout.gates());
         if (!gates.isEmpty()) {
-            lines.add("Gates" + (rollout.upgrade() == null ? " on this node" : "")
-                    + " (each member checks them again before it is stopped):");
+            lines.add("Gates (each member checks them again before it is stopped):");
             lines.addAll(gates);
         }
         lines.addAll(formatFooter(rollout, remote));

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
 import io.etcdagent.daemon.observation.rollback.HighWaterRecords;
 import io.etcdagent.daemon.operation.rollout.HostChecks;
+import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import java.util.List;
 
@@ -30,6 +31,7 @@ public final class KeySpace {
                         keys.highWaterMarks(),
                         entry -> HighWaterRecords.validate(keys.highWaterMarks(), entry, time.now())),
                 new Section(keys.hostChecks(), HostChecks.FORMAT::read),
+                new Section(keys.preflightAnswers(), PreflightSurvey.FORMAT::read),
                 new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
                 new Section(keys.findings(), FindingExchange.FORMAT::read),
                 new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),

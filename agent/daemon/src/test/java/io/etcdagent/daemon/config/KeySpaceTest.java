@@ -78,6 +78,10 @@ class KeySpaceTest {
                     """),
             new Sample("rollouts/current", true, "\"id\":\"r1\""),
             new Sample("host-checks/request", true, "\"json\":\"\",\"mac\":\"0a\""),
+            new Sample("preflight/a1", false, """
+                    "request":1,"restartSkipped":false,"restartUnknown":false,
+                    "blocker":{"kind":"ADDED_LATER","settings":["name"],"unsafe":false,"rebootSkipped":false}
+                    """),
             new Sample("high-water/a1", true, """
                     "clusterId":"c1","memberId":"a1","localMark":{"term":1,"index":1,"observedAt":""},
                     "clusterMark":{"term":1,"index":1,"observedAt":""},"rollbacks":[],"acceptance":{

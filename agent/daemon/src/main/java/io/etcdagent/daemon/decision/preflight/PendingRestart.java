@@ -26,6 +26,13 @@ import java.util.stream.Stream;
  */
 public record PendingRestart(List<String> reasons, Optional<Notice> error, boolean reloadNeeded) {
 
+    /** What a conditional restart does: it goes on, is skipped, or fails. */
+    public enum Need {
+        REQUIRED,
+        NOT_REQUIRED,
+        UNKNOWN
+    }
+
     /** The ID of the health check. */
     public static final String CHECK_ID = "restart-pending";
 
@@ -45,6 +52,13 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
     /** Returns whether a change was detected. If there is an {@link #error}, a change may have been missed. */
     public boolean isPending() {
         return !reasons.isEmpty();
+    }
+
+    public Need need() {
+        if (isPending() && !reloadNeeded) {
+            return Need.REQUIRED;
+        }
+        return error.isPresent() ? Need.UNKNOWN : Need.NOT_REQUIRED;
     }
 
     /** Returns a one-line summary. */

@@ -223,6 +223,11 @@ public final class PreflightMonitor implements AutoCloseable {
         return latestReport;
     }
 
+    /** Returns empty before the first check. */
+    public Optional<PendingRestart> latestPendingRestart() {
+        return Optional.ofNullable(latestPendingRestart);
+    }
+
     static CheckView toView(PreflightReport report, ClusterView cluster, Spelling spelling) {
         List<PreflightFinding> blockers = report.restartBlockers();
         // A member that serves from deleted files appears healthy, but its acknowledged writes are not durable.

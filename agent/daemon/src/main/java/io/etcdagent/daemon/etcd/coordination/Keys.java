@@ -95,6 +95,19 @@ public record Keys(String prefix) {
         return hostChecks() + member.hex();
     }
 
+    /** Returns the key whose revision asks every agent to run its preflight. Its value is not read. */
+    public String preflightRequest() {
+        return prefix + "/preflight-request";
+    }
+
+    public String preflightAnswers() {
+        return prefix + "/preflight/";
+    }
+
+    public String preflightAnswer(MemberId member) {
+        return preflightAnswers() + member.hex();
+    }
+
     public String rollouts() {
         return prefix + "/rollouts/";
     }

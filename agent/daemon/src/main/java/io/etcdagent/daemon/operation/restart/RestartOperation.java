@@ -78,7 +78,7 @@ public final class RestartOperation extends Operation {
 
     private Optional<OperationResult> skipUnlessPending() {
         PendingRestart pending = localEtcd.checkPendingRestart();
-        if (pending.isPending() && !pending.reloadNeeded()) {
+        if (pending.need() == PendingRestart.Need.REQUIRED) {
             run.reportProgress(pending.describe());
             return Optional.empty();
         }

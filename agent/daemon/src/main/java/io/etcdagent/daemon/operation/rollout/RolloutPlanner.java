@@ -49,6 +49,7 @@ import java.util.Set;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Plans and starts rollouts: selects the members and checks that the whole cluster is ready. */
 public final class RolloutPlanner {
@@ -72,6 +73,7 @@ public final class RolloutPlanner {
     private final Hooks hooks;
     private final RolloutAuthorizer authorizer;
     private final HostChecks hostChecks;
+    private final PreflightSurvey survey;
     private final Spelling spelling;
     private final Time time;
 
@@ -83,6 +85,7 @@ public final class RolloutPlanner {
             Hooks hooks,
             RolloutAuthorizer authorizer,
             HostChecks hostChecks,
+            PreflightSurvey survey,
             Spelling spelling,
             Time time) {
         this.store = store;
@@ -92,6 +95,7 @@ public final class RolloutPlanner {
         this.hooks = hooks;
         this.authorizer = authorizer;
         this.hostChecks = hostChecks;
+        this.survey = survey;
         this.spelling = spelling;
         this.time = time;
     }
@@ -146,6 +150,21 @@ public final class RolloutPlanner {
         gates.add(checkNoOtherRollout(node));
         String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
         return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
+    }
+
+    /** Refuses to resume a rollout that the preflight of a remaining member would pause again. */
+    void checkResume(Rollout resumed) throws RequestRefusedException, CoordinationException {
+        List<GateView> failedGates = resumed.view().kind().operation().beginsRestart()
+                ? Gate.failed(survey.ask(resumed.view()).toGates(spelling))
+                : List.of();
+        if (!failedGates.isEmpty()) {
+            // The overrides of a rollout cannot be changed.
+            throw new RequestRefusedException(
+                    Notice.of(resumed.title() + " stays paused."),
+                    failedGates.stream()
+                            .map(gate -> gate.overridableOnlyIfIn(List.of()))
+                            .toList());
+        }
     }
 
     /** Builds the requested rollout without storing it. */
@@ -374,6 +393,17 @@ public final class RolloutPlanner {
         List<RolloutMemberView> members = plan.view().membersInState(RolloutMemberState.PENDING);
         GateView agentsPresent = checkAgentsPresent(cluster, members, deadline);
         gates.add(agentsPresent);
+        GateView ownPreflight = gates.stream()
+                .filter(gate -> gate.is(GateId.PREFLIGHT))
+                .findFirst()
+                .orElse(null);
+        if (ownPreflight != null) {
+            int position = gates.indexOf(ownPreflight);
+            gates.remove(position);
+            // The hosts may be unable to answer if another gate fails. HostChecks has the preflights of an upgrade.
+            boolean ask = kind == RolloutKind.RESTART && Gate.failed(gates).isEmpty();
+            gates.addAll(position, checkPreflights(plan, cluster, ownPreflight, ask));
+        }
         String hook = plan.view().hook();
         if (hook == null) {
             return gates;
@@ -390,6 +420,35 @@ public final class RolloutPlanner {
                                         GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
                                 .withCause(GateId.CLUSTER_KEY)));
         return gates;
+    }
+
+    /** Returns the preflights that stand in the way. This host's counts only if its member would be stopped. */
+    private List<GateView> checkPreflights(Rollout plan, ClusterView cluster, GateView own, boolean ask) {
+        String localId = cluster.localId()
+                .flatMap(plan::member)
+                .filter(member -> member.state() == RolloutMemberState.PENDING)
+                .map(RolloutMemberView::id)
+                .orElse(null);
+        if (!ask) {
+            return localId == null ? List.of() : List.of(own);
+        }
+        PreflightForecast forecast;
+        try {
+            forecast = survey.ask(plan.view());
+        } catch (CoordinationException e) {
+            return List.of(GateView.fail(GateId.PREFLIGHT, e.getMessage(), CHECK_HEALTH));
+        }
+        boolean ownPasses = own.passed() && !own.overridden();
+        if (localId != null && !ownPasses && forecast.isBlocked(localId)) {
+            // This host's gate has the values and the remedy, which an answer lacks.
+            return Stream.concat(Stream.of(own), forecast.without(localId).toGates(spelling).stream())
+                    .toList();
+        }
+        List<GateView> gates = forecast.toGates(spelling);
+        if (!gates.isEmpty()) {
+            return gates;
+        }
+        return List.of(ownPasses ? own : GateView.pass(GateId.PREFLIGHT, "It passes wherever etcd would be stopped."));
     }
 
     /**

@@ -61,6 +61,7 @@ public final class Rollouts implements AutoCloseable {
     private final RolloutPlanner planner;
     private final RolloutAuthorizer authorizer;
     private final HostChecks hostChecks;
+    private final PreflightSurvey survey;
     private final UpgradeSteps upgradeSteps;
     private final RolloutHistory localHistory;
 
@@ -94,10 +95,12 @@ public final class Rollouts implements AutoCloseable {
             RolloutHistory localHistory,
             RolloutAuthorizer authorizer,
             HostChecks hostChecks,
+            PreflightSurvey survey,
             UpgradeSteps upgradeSteps,
             Duration gateTimeout) {
         this.authorizer = authorizer;
         this.hostChecks = hostChecks;
+        this.survey = survey;
         this.upgradeSteps = upgradeSteps;
         this.endedRollouts = endedRollouts;
         this.localHistory = localHistory;
@@ -113,12 +116,14 @@ public final class Rollouts implements AutoCloseable {
                 services.hookRunner().hooks(),
                 authorizer,
                 hostChecks,
+                survey,
                 services.localEtcd().spelling(),
                 time);
         this.worker = new RolloutWorker(
                 store, registry, operations, services, authorizer, upgradeSteps, time, gateTimeout, loop::wake);
         store.addListener(loop::wake);
         hostChecks.addListener(loop::wake);
+        survey.addListener(loop::wake);
     }
 
     public void start() {
@@ -163,6 +168,7 @@ public final class Rollouts implements AutoCloseable {
                 }
                 Rollout updated = rollout.transitionTo(target, requester, reason, time.timestamp());
                 if (updated.isRunning() && !rollout.isRunning()) {
+                    planner.checkResume(updated);
                     updated = authorizer.authorizeResume(updated);
                 }
                 Optional<Rollout> written = updated.equals(rollout) ? Optional.of(rollout) : store.write(updated);
@@ -335,6 +341,7 @@ public final class Rollouts implements AutoCloseable {
     private Duration poll() {
         Optional<LocalNode> local = node.get();
         local.ifPresent(localNode -> hostChecks.respond(localNode.member()));
+        local.ifPresent(localNode -> survey.respond(localNode.member()));
         try {
             Optional<Rollout> rollout = store.currentCached();
             // Use the cached value only if the rollout is idle. Also bypass the cache while an authorization is valid,
