@@ -104,6 +104,9 @@ begin_restore_with_previous_release() {
     assert await_idle_cluster || return 1
     assert take_old_backup || return 1
     restore_is_refused version "$backup" || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host ssh://host1 snapshot --force /root/etcd.db || return 1
+    assert exits_with 3 on_admin etcd-agentctl --host ssh://host1 restore /root/etcd.db --dry-run || return 1
+    assert output_contains 'older version' || return 1
     agent_package=$PREVIOUS_PACKAGE assert install_ctl_on_admin || return 1
     assert install_breakpoints "$1" || return 1
     assert set_breakpoint "$1" "$2" || return 1

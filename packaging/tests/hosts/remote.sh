@@ -293,7 +293,7 @@ scenario_remote_restore_running_cluster() {
     local before backup consent=host1,host2,host3
     assert create_operator && assert etcdctl_with_long_timeout host1 put /restored old >/dev/null && assert exits_with 0 ctl host2 backup now &&
         backup=$(grep -o 'etcd-[0-9TZ]*-r[0-9]*[.]db' <<<"$output" | tail -n 1) && assert etcdctl_with_long_timeout host1 put /restored new >/dev/null || return 1
-    assert on_host host2 sh -c 'head -c -4096 "/var/lib/etcd-agent/backups/$1" >/srv/cut.db' sh "$backup" &&
+    assert on_host host2 sh -c 'head -c -4096 "/var/lib/etcd-agent/backups/$1"' sh "$backup" >"$(host_root "$admin_host")/srv/cut.db" &&
         assert exits_with 3 remotely restore /srv/cut.db --accept-loss "$consent" && log "$output" &&
         assert exits_with 3 remotely restore "$backup" --yes && log "$output" &&
         assert exits_with 3 on_admin etcd-agentctl --host "${ssh_hosts%,*}" restore "$backup" --accept-loss "$consent" && assert verify_report || return 1

@@ -37,7 +37,7 @@ scenario_restore_needs_tool() {
 scenario_restore_needs_users_of_agents() {
     local backup=/srv/before-users.db
     assert create_operator && assert grant_root_role root client member-host1 && assert etcdctl_with_long_timeout host1 auth enable >/dev/null &&
-        assert etcdctl_with_long_timeout host1 snapshot save "$hosts_work/users.db" &>/dev/null && assert install -m 0644 "$hosts_work/users.db" "$(host_root host1)$backup" &&
+        assert etcdctl_with_long_timeout host1 snapshot save "$hosts_work/users.db" &>/dev/null && assert install -m 0600 "$hosts_work/users.db" "$(host_root "$admin_host")$backup" &&
         assert grant_root_role member-host2 member-host3 && assert await_idle_cluster || return 1
     restore_is_refused 'its user member-host2 does not exist' "$backup" && assert take_old_backup && restore_completes "$backup" &&
         assert etcdctl_with_long_timeout host1 auth disable >/dev/null
@@ -45,12 +45,118 @@ scenario_restore_needs_users_of_agents() {
 
 # The snapshot is of an unrelated etcd whose member has the same name, and is only on the workstation.
 scenario_restore_foreign_backup() {
-    local copy=/var/lib/etcd-agent/restore.db
     assert create_operator && assert on_admin systemd-run -q --unit=staging -p Type=notify etcd --name host1 --data-dir /run/staging &&
         assert exits_with 0 on_admin sh -c 'etcdctl put /restored old && etcdctl snapshot save /root/staging.db && systemctl stop staging' || return 1
-    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" restore /root/staging.db && log "$output" &&
-        assert exits_with 0 on_admin sh -c "$(grep -o 'ssh ssh://.*' <<<"$output")" || return 1
-    restore_is_refused 'backup is of another cluster' "$copy" && restore_completes "$copy" --override same-cluster --reason 'copy of staging'
+    restore_is_refused 'backup is of another cluster' /root/staging.db || return 1
+    restore_completes /root/staging.db --override same-cluster --reason 'copy of staging'
+}
+
+# The file is root's, in a directory that the agent's sandbox hides.
+scenario_restore_file_on_member() {
+    local consent=host1,host2,host3
+    assert create_operator || return 1
+    assert cp -a "$(host_root "$admin_host")/root/.ssh" "$(host_root host1)/root" || return 1
+    assert save_old_snapshot host1 /root/etcd.db || return 1
+
+    assert exits_with 3 on_host host1 runuser -u ops -- etcd-agentctl restore /root/etcd.db --dry-run || return 1
+    log "$output"
+    assert output_contains 'Cannot read /root/etcd.db: permission denied' || return 1
+    # Without a list, only the quorum is in the way.
+    assert exits_with 3 on_host host1 runuser -u ops -- sudo etcd-agentctl restore /root/etcd.db --dry-run || return 1
+    log "$output"
+    assert output_contains 'will be created from the copied file' || return 1
+    assert has_no_leftovers || return 1
+
+    assert exits_with 0 on_host host1 env -C /root etcd-agentctl --host ssh://host1,ssh://host2,ssh://host3 restore etcd.db --settle 0 --accept-loss "$consent" || return 1
+    log "$output"
+    assert output_contains 'Copying /root/etcd.db to host1.' || return 1
+    has_restored_old_snapshot
+}
+
+# On the members, the operator may run nothing but the bridge to the agent, through sudo.
+scenario_restore_file_from_workstation() {
+    local backup=/root/workstation.db pids
+    assert create_operator || return 1
+    assert save_old_snapshot "$admin_host" "$backup" --host ssh://deploy@host2 || return 1
+    pids=$(etcd_pids)
+    assert exits_with 0 restore_with_consent "$backup" --dry-run || return 1
+    log "$output"
+    assert is_untouched "$pids" || return 1
+
+    # The client is killed, and the same command continues.
+    turn_off_during_stop_of host3 || return 1
+    assert await 20 has_no_copy || return 1
+    restore_completes "$backup" || return 1
+    assert exits_with 0 restore_with_consent "$backup" || return 1
+    log "$output"
+    assert output_contains 'Nothing was changed'
+}
+
+scenario_restore_file_is_damaged() {
+    assert create_operator || return 1
+    assert save_old_snapshot "$admin_host" /root/whole.db --host ssh://host1 || return 1
+    assert on_admin sh -c 'head -c 8192 /root/whole.db >/root/short.db' || return 1
+    restore_is_refused /root/short.db /root/short.db || return 1
+    assert on_admin sh -c 'head -c -4096 /root/whole.db >/root/cut.db' || return 1
+    restore_is_refused 'file is truncated' /root/cut.db || return 1
+    assert on_admin sh -c '{ head -c -32 /root/whole.db; head -c 32 /dev/zero; } >/root/changed.db' || return 1
+    restore_is_refused 'checksum mismatch' /root/changed.db
+}
+
+scenario_restore_file_needs_space() {
+    assert create_operator || return 1
+    assert save_padded_snapshot /root/large.db 100M || return 1
+    assert on_host host1 sh -ec 'systemctl stop etcd-agent; cp -a "$1" "$1.copy"; mount -t tmpfs -o size=300m volume "$1"; cp -aT "$1.copy" "$1"
+        systemctl start etcd-agent' sh /var/lib/etcd-agent || return 1
+    assert await_idle_cluster || return 1
+    restore_is_refused 'must leave 256.0 MiB free' /root/large.db || return 1
+    assert on_host host1 sh -ec 'systemctl stop etcd-agent; umount "$1"; rm -r "$1.copy"; systemctl start etcd-agent' sh /var/lib/etcd-agent || return 1
+    assert await_idle_cluster
+}
+
+# etcd's user plants the links. It could read the copy of any file that root sends.
+scenario_restore_file_follows_no_link() {
+    local copy=/var/lib/etcd-agent/copy-for-restore-planted victim=/var/lib/etcd/victim pids
+    pids=$(etcd_pids)
+    assert save_old_snapshot host1 /root/secret.db || return 1
+    assert on_host host1 runuser -u etcd -- ln -s /root/secret.db /var/lib/etcd/link.db || return 1
+    assert exits_with 3 ctl host1 restore /var/lib/etcd/link.db --dry-run || return 1
+    log "$output"
+    assert output_contains 'symbolic link of another user' || return 1
+    assert on_host host1 ln -s /root/secret.db /root/latest.db || return 1
+    assert exits_with 3 ctl host1 restore /root/latest.db --dry-run || return 1
+    assert output_contains 'will be created from the copied file' || return 1
+
+    # etcd-agentctl chooses a random name, so only a direct request can meet the link.
+    assert on_host host1 runuser -u etcd -- sh -c 'echo unchanged >"$1" && ln -s "$1" "$2"' sh "$victim" "$copy" || return 1
+    assert exits_with 0 curl -sS --max-time 20 --unix-socket "/proc/$(host_init_pid host1)/root/run/etcd-agent/agent.sock" \
+        -H 'Content-Type: application/octet-stream' -T "$(host_root host1)/root/secret.db" http://agent/v1/uploads/planted || return 1
+    assert output_contains 'Cannot write the copy' || return 1
+    assert [ "$(on_host host1 cat "$victim")" = unchanged ] || return 1
+    assert on_host host1 rm "$victim" /var/lib/etcd/link.db || return 1
+    assert is_untouched "$pids"
+}
+
+scenario_restore_file_copy_is_interrupted() {
+    local pids signal
+    assert create_operator || return 1
+    assert save_padded_snapshot /root/huge.db 2G || return 1
+    pids=$(etcd_pids)
+    for signal in INT KILL; do
+        start_copy /root/huge.db || return 1
+        signal_job "$signal" '^Copying' || return 1
+        assert [ "$signal" = KILL -o "$exit_status" = 130 ] || return 1
+        assert is_untouched "$pids" || return 1
+    done
+
+    start_copy /root/huge.db || return 1
+    assert on_host host1 systemctl kill -s KILL etcd-agent || return 1
+    wait_for_background
+    log "$output"
+    assert [ "$exit_status" = 3 ] || return 1
+    assert await 60 agent_responds host1 || return 1
+    assert is_untouched "$pids" || return 1
+    assert await_idle_cluster
 }
 
 scenario_restore_signal_goes_back() {
@@ -124,21 +230,53 @@ back_up_host1() { exits_with 0 ctl host1 backup now && backup=$(grep -o 'etcd-[0
 # Sets $backup to the name of a backup in which /restored is "old", and then changes that key.
 take_old_backup() { etcdctl_with_long_timeout host1 put /restored old >/dev/null && back_up_host1 && etcdctl_with_long_timeout host1 put /restored new >/dev/null; }
 
+# save_old_snapshot HOST FILE [OPTION…]: saves a snapshot in which /restored is "old", and then changes that key.
+save_old_snapshot() {
+    etcdctl_with_long_timeout host1 put /restored old >/dev/null || return 1
+    exits_with 0 on_host "$1" etcd-agentctl "${@:3}" snapshot "$2" || return 1
+    etcdctl_with_long_timeout host1 put /restored new >/dev/null
+}
+
+# save_padded_snapshot FILE SIZE: on the workstation. Only the copy takes that much space and time.
+save_padded_snapshot() { save_old_snapshot "$admin_host" "$1" --host ssh://host1 && on_admin truncate -s "$2" "$1"; }
+
+# start_copy FILE: starts a restore, and returns once host1 has a part of the file.
+start_copy() {
+    start_job "$admin_host" etcd-agentctl --host "$ssh_hosts" restore "$1" --settle 0 --accept-loss host1,host2,host3
+    assert await 60 has_private_copy
+}
+
+has_private_copy() { [ -n "$(on_host host1 find /var/lib/etcd-agent -name 'copy-for-restore-*' -size +1M -user etcd -perm 0600)" ]; }
+
+has_no_copy() {
+    local name
+    for name in "${cluster_hosts[@]}"; do
+        [ -z "$(on_host "$name" find /var/lib/etcd-agent -name 'copy-for-restore-*')" ] || return 1
+    done
+}
+
+# is_untouched PIDS
+is_untouched() { assert [ "$(etcd_pids)" = "$1" ] && assert has_no_leftovers; }
+
 # restore_is_refused TEXT BACKUP
 restore_is_refused() {
     local pids
     pids=$(etcd_pids)
-    assert exits_with 3 restore_with_consent "$2" && log "$output" && assert output_contains "$1" && assert [ "$(etcd_pids)" = "$pids" ] && assert has_no_leftovers
+    assert exits_with 3 restore_with_consent "$2" && log "$output" && assert output_contains "$1" && assert is_untouched "$pids"
 }
 
 # restore_completes BACKUP [OPTION…]
 restore_completes() {
-    assert exits_with 0 restore_with_consent "$@" && tee "$hosts_work/restore.out" <<<"$output" >&2 && assert has_no_leftovers &&
-        assert [ "$(etcdctl_with_long_timeout "${cluster_hosts[-1]}" get /restored --print-value-only)" = old ] && assert restore_cluster_state
+    assert exits_with 0 restore_with_consent "$@" && tee "$hosts_work/restore.out" <<<"$output" >&2 && has_restored_old_snapshot
+}
+
+has_restored_old_snapshot() {
+    assert has_no_leftovers && assert [ "$(etcdctl_with_long_timeout "${cluster_hosts[-1]}" get /restored --print-value-only)" = old ] && assert restore_cluster_state
 }
 
 has_no_leftovers() {
     local name
+    await 10 has_no_copy || fail 'a copy of the restored file remains' || return 1
     for name in "${cluster_hosts[@]}"; do
         ! on_host "$name" find "$(data_directory)" -maxdepth 1 -name 'staged-by-*' -o -name '.touch*' | grep '' >&2 || return 1
     done

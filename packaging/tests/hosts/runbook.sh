@@ -60,7 +60,7 @@ scenario_runbook_own_command() {
 scenario_runbook_whole_cluster() {
     assert create_admin_host && assert install_ctl_on_admin && assert make_leader host1 && assert destroy_disks host2 host3 &&
         assert await 30 has_no_leader host1 && assert run_runbook 'Rebuild with one command' && assert restore_cluster_state &&
-        assert exits_with 0 ctl host1 snapshot /srv/restore.db && assert on_host host1 chown etcd /srv/restore.db &&
+        assert exits_with 0 on_admin etcd-agentctl --host ssh://host1 snapshot /srv/restore.db &&
         assert run_runbook 'Restore a backup into a running cluster' && assert restore_cluster_state
 }
 
@@ -145,7 +145,7 @@ scenario_runbook_quorum_lost() {
 }
 
 scenario_runbook_backup_and_restore() {
-    assert create_admin_host && assert etcdctl_with_long_timeout host1 put /backed-up kept >/dev/null || return 1
+    assert create_admin_host && assert install_ctl_on_admin && assert etcdctl_with_long_timeout host1 put /backed-up kept >/dev/null || return 1
     assert run_runbook 'Set up backups' && assert await 300 has_backup && assert run_runbook 'Copy the backups off the hosts' &&
         assert await 300 backups_were_copied host1 && assert run_runbook 'Check the backups' || return 1
     assert destroy_disks "${cluster_hosts[@]}" && assert run_runbook 'Rebuild from a backup' && assert run_runbook 'Rejoin the other hosts' &&

@@ -621,6 +621,38 @@ paths:
               schema: { $ref: "#/components/schemas/BackupsView" }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/uploads/{id}:
+    put:
+      operationId: upload
+      x-role: operate
+      summary: Send a snapshot file for a restore
+      description: |
+        The response begins once the agent has a complete copy, and has only empty lines. The agent keeps the copy until the
+        client disconnects and no operation uses it, but for at most six hours and not beyond its own restart. To use it, request
+        `restore` or `prepare-rebuild` with that `requestId`. That operation checks the content.
+
+        Requires a Content-Length. Fails with conflict (409) if the copy would leave less than 256 MiB free. With
+        `Expect: 100-continue`, that is known before the file is sent.
+      parameters:
+        - name: id
+          in: path
+          required: true
+          description: The `requestId` of the restore.
+          example: 0a1b2c3d
+          schema: { type: string }
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: { type: string, format: binary }
+      responses:
+        "200":
+          description: The copy is complete.
+          content:
+            application/x-ndjson:
+              schema: { type: string }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/keys:
     get:
       operationId: keys
@@ -1567,7 +1599,7 @@ components:
             Required for stop-for-rebuild, which takes no lock, and needs no quorum. If the member may be serving,
             the request must name all members and a `backup`.
           items: { type: string, maxLength: 500 }
-        backup: { type: string, maxLength: 500, description: "Required for restore: the name or path of a backup on this node. Also for its preparation, and for the stops on the other hosts." }
+        backup: { type: string, maxLength: 500, description: "Required for restore: the name of a backup on this node. A value with a slash is only shown, and stands for the file that was uploaded under the requestId. Also for its preparation, and for the stops on the other hosts." }
         prepared: { type: boolean, description: "For rebuild and restore, use what prepare-rebuild has staged." }
         startEtcd: { type: boolean, description: "For release, also start etcd, without waiting for a quorum." }
         program: { type: string, maxLength: 2000, description: "For stop-for-command, the program that the history names. Leave out its arguments." }
@@ -1767,7 +1799,7 @@ components:
         condition: { $ref: "#/components/schemas/SourceCondition" }
         contents: { $ref: "#/components/schemas/SourceContents", description: Absent if the source cannot be read. }
         memberRevision: { type: integer, format: int64, description: "The revision of the member's own data, or 0 if that cannot be read." }
-        latestBackup: { type: string, description: The path of the latest readable backup on this host. }
+        latestBackup: { type: string, description: The name of the latest readable backup on this host. }
         latestBackupRevision: { type: integer, format: int64, description: "The revision of that backup, or 0." }
         bumpsRevision: { type: boolean, description: Whether the restore tool can make watch clients resynchronize by themselves. }
         stoppedFor: { type: string, description: "If etcd is kept from starting for a rebuild elsewhere, the name of that rebuild's member." }

@@ -20,7 +20,8 @@ import org.jspecify.annotations.Nullable;
  * @param overrides the soft gates to override. Requires a reason
  * @param keepRevisions the number of past revisions to keep when clearing NOSPACE. Defaults to 0
  * @param cluster the expected ID of the cluster to join, in hexadecimal. For a release, that of the old cluster
- * @param backup the name or path of the backup to restore. For a stop, the one that another host has prepared
+ * @param backup the name of the backup to restore, or the caller's path of a file; see {@link #restoresFile}. For a
+ *     stop, the one that another host has prepared
  * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace. For a stop, the name of
  *     the member on whose host the rebuild runs
  * @param endpoint the client URL of a voter of the cluster to join
@@ -86,6 +87,14 @@ public record OperationRequest(
     public static OperationRequest newCluster(@Nullable String backup) {
         return of(backup == null ? OperationKind.REBUILD : OperationKind.RESTORE)
                 .withBackup(backup);
+    }
+
+    /**
+     * Returns whether the backup is the caller's file, which it has uploaded under the {@code requestId}. The agent only
+     * shows that path, and never opens it.
+     */
+    public boolean restoresFile() {
+        return backup != null && backup.contains("/");
     }
 
     /** Returns what the request names beside the local member; see {@link OperationView#subject}. */

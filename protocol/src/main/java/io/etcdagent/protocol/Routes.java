@@ -30,6 +30,7 @@ public final class Routes {
     public static final String ABORT_ROLLOUT = ROLLOUT + "/abort";
 
     public static final String BACKUPS = "/v1/backups";
+    public static final String UPLOADS = "/v1/uploads";
 
     /** The default Prometheus scrape path. */
     public static final String METRICS = "/metrics";
@@ -75,6 +76,11 @@ public final class Routes {
     /** Returns the path of a specific rollout. The path remains valid after another rollout has started. */
     public static String rollout(String id) {
         return ROLLOUTS + '/' + percentEncode(id.getBytes(StandardCharsets.UTF_8));
+    }
+
+    /** Returns the path of the file for a request. */
+    public static String upload(String requestId) {
+        return UPLOADS + '/' + percentEncode(requestId.getBytes(StandardCharsets.UTF_8));
     }
 
     /** Returns the path of a key, which may contain arbitrary bytes. */

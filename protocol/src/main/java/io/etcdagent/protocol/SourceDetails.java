@@ -8,7 +8,7 @@ import org.jspecify.annotations.Nullable;
  *
  * @param contents null if the source cannot be read
  * @param memberRevision the revision of the member's own data, or 0 if that cannot be read
- * @param latestBackup the path of the latest readable backup on this host, if any
+ * @param latestBackup the name of the latest readable backup on this host, if any
  * @param latestBackupRevision the revision of that backup, or 0
  * @param bumpsRevision whether the restore tool can make watch clients resynchronize by themselves
  * @param stoppedFor if etcd is kept from starting for a rebuild elsewhere, the name of that rebuild's member

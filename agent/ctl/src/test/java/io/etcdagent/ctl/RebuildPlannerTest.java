@@ -45,6 +45,11 @@ class RebuildPlannerTest {
         }
 
         @Override
+        public Copy upload(OperationRequest request) {
+            throw new AssertionError("the planner performs no I/O");
+        }
+
+        @Override
         public OperationView submit(OperationRequest request) {
             throw new AssertionError("the planner performs no I/O");
         }

@@ -81,6 +81,11 @@ final class SeveralHostsIT extends CtlFixture {
             assertEquals(0, assertOutContains("was started", ctl(hosts, "start", "--settle=0")));
             agents.awaitIdle();
 
+            String file = directory.resolve("saved.db").toString();
+            assertEquals(0, on(host, "snapshot", file).exitCode());
+            CtlResult dryRun = ctl(hosts, "restore", file, "--dry-run", "--accept-loss=node1,node2,node3");
+            assertEquals(0, assertOutContains("will be created from the copied file", dryRun));
+
             String[] restore = {hosts, "restore", backup, "--settle=0", "--accept-loss=node1,node2,node3"};
             assertEquals(3, assertOutContains("only if you accept the loss", ctl(hosts, "restore", backup)));
             assertEquals(0, assertOutContains("has the members node1, node2, node3.", ctl(restore)));

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.api.HealthApi;
 import io.etcdagent.daemon.api.LockApi;
 import io.etcdagent.daemon.api.OperationsApi;
 import io.etcdagent.daemon.api.RolloutsApi;
+import io.etcdagent.daemon.api.UploadsApi;
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.api.metrics.AgentMetrics;
 import io.etcdagent.daemon.api.metrics.EventCounters;
@@ -103,6 +104,7 @@ import io.etcdagent.daemon.operation.replace.ReplacementServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.daemon.operation.rollout.AuthorizationLedger;
 import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.DefragmentScheduler;
@@ -317,6 +319,7 @@ public final class Agent implements AutoCloseable {
         rollouts.close();
         // An operation may still have to start etcd, so it must not wait for a backup on a hung disk.
         operations.close();
+        replacement.uploads().deleteAll();
         backups.close();
         findings.close();
         diagnoses.close();
@@ -468,6 +471,9 @@ public final class Agent implements AutoCloseable {
                 .filter(member -> member.settings().dataDirectory().certain())
                 .map(member ->
                         new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
+        // The listeners open before the start, so this is the last moment at which every copy is a leftover.
+        Uploads uploads = new Uploads(config.stateDirectory(), time);
+        uploads.deleteAll();
         return new ReplacementServices(
                 new MemberData(data),
                 new StagingEtcd(this::readNextStart, config.member(), platform.processLauncher()),
@@ -477,6 +483,7 @@ public final class Agent implements AutoCloseable {
                         config.backups().directory(),
                         platform.etcdSearchPath(config.deployment()),
                         platform.processLauncher()),
+                uploads,
                 new RebuildParticipant(data),
                 config.credentials(),
                 new DataInspector(this::settings, connections, keys, rollbacks::highWaterMark),
@@ -622,6 +629,7 @@ public final class Agent implements AutoCloseable {
                 guard::decide,
                 backups::view,
                 backups::submit,
+                new UploadsApi(replacement.uploads(), selfRestart::checkBefore),
                 metrics::render);
     }
 

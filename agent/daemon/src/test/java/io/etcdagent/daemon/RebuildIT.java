@@ -244,7 +244,7 @@ final class RebuildIT {
         byte[] bytes = Files.readAllBytes(backup);
         bytes[bytes.length - 1] ^= 1;
         Files.write(backup, bytes);
-        assertRefusedBy(givingUpAll(rebuildRequest(backup.toString())), GateId.INTACT_DATA);
+        assertRefusedBy(givingUpAll(rebuildRequest(String.valueOf(backup.getFileName()))), GateId.INTACT_DATA);
 
         assertEquals(pid, first.etcd().orElseThrow().pid());
     }

@@ -30,9 +30,11 @@ import io.etcdagent.protocol.UsersView;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.LongConsumer;
 import org.apache.hc.core5.http.ClassicHttpRequest;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
 
@@ -46,6 +48,8 @@ public final class AgentClient {
 
     private static final int MAX_RESPONSE_BYTES = 8 << 20;
     private static final int MAX_EVENT_BYTES = 1 << 20;
+
+    private static final int HTTP_CONTINUE = 100;
 
     /** The status with which an unavailable node sends its complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
@@ -212,6 +216,26 @@ public final class AgentClient {
         return post(Routes.BACKUPS, request, Optional.empty(), BackupsView.class);
     }
 
+    /**
+     * Sends the file for the restore with the given {@link OperationRequest#requestId}. A refusal arrives before any
+     * content is sent.
+     *
+     * @param progress receives the number of bytes sent so far
+     * @throws IOException if the content cannot be read
+     */
+    public Upload upload(String requestId, InputStream content, long bytes, Duration idleTimeout, LongConsumer progress)
+            throws AgentException, IOException {
+        ClassicHttpRequest request = new BasicClassicHttpRequest("PUT", Routes.upload(requestId));
+        request.addHeader("Content-Type", Routes.OCTET_STREAM);
+        request.addHeader("Content-Length", bytes);
+        request.addHeader("Expect", "100-continue");
+        Exchange exchange = start(request, NO_BODY, Routes.JSON_LINES);
+        if (exchange.status() == HTTP_CONTINUE) {
+            exchange = exchange.continueWith(content, bytes, idleTimeout, progress);
+        }
+        return new Upload(check(exchange, Routes.JSON_LINES));
+    }
+
     /** Lists keys in byte order. */
     public DataStream keys(DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.KEYS + query, idleTimeout);
@@ -290,9 +314,17 @@ public final class AgentClient {
 
     /** Sends a request and checks the status and media type. The response body is left unread. */
     private Exchange send(ClassicHttpRequest request, byte[] json, String expectedType) throws AgentException {
+        return check(start(request, json, expectedType), expectedType);
+    }
+
+    private Exchange start(ClassicHttpRequest request, byte[] json, String expectedType) throws AgentException {
         request.addHeader("Accept", expectedType + ", " + Routes.PROBLEM_JSON);
         transport.sudoUser().ifPresent(user -> request.addHeader(Routes.SUDO_USER, user));
-        Exchange exchange = new Exchange(transport, transport.connect(timeout), request, json);
+        return Exchange.start(transport, transport.connect(timeout), request, json);
+    }
+
+    /** Returns the exchange if it has a successful response of the expected type. Otherwise closes it and throws. */
+    private static Exchange check(Exchange exchange, String expectedType) throws AgentException {
         try {
             String actualType = exchange.mediaType();
             int status = exchange.status();

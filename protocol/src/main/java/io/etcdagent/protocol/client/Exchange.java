@@ -9,6 +9,7 @@ import java.io.InputStream;
 import java.io.OutputStream;
 import java.time.Duration;
 import java.util.Locale;
+import java.util.function.LongConsumer;
 import org.apache.hc.core5.http.ClassicHttpRequest;
 import org.apache.hc.core5.http.ClassicHttpResponse;
 import org.apache.hc.core5.http.ContentLengthStrategy;
@@ -30,6 +31,7 @@ import org.jspecify.annotations.Nullable;
 final class Exchange implements AutoCloseable {
 
     private static final int BUFFER_SIZE = 8 * 1024;
+    private static final int UPLOAD_BUFFER_SIZE = 64 * 1024;
     private static final Http1Config LIMITS = Http1Config.custom()
             .setMaxLineLength(BUFFER_SIZE)
             .setMaxHeaderCount(64)
@@ -38,24 +40,18 @@ final class Exchange implements AutoCloseable {
 
     private final Transport transport;
     private final Connection connection;
+    private final SessionInputBufferImpl buffer;
     private final ClassicHttpResponse response;
     private final long length;
     private final InputStream body;
 
-    /**
-     * Sends the request and reads the response headers.
-     *
-     * @param connection the connection, which is closed with the exchange or if this constructor fails
-     * @param json the request body, or an empty array
-     */
-    Exchange(Transport transport, Connection connection, ClassicHttpRequest request, byte[] json)
-            throws AgentException {
+    /** Reads the headers of the next response. Closes the connection if that fails. */
+    private Exchange(Transport transport, Connection connection, SessionInputBufferImpl buffer) throws AgentException {
         this.transport = transport;
         this.connection = connection;
+        this.buffer = buffer;
         InputStream in = connection.in();
-        SessionInputBufferImpl buffer = new SessionInputBufferImpl(BUFFER_SIZE, BUFFER_SIZE);
         try {
-            send(request, json, connection.out());
             ClassicHttpResponse parsed = new DefaultHttpResponseParser(LIMITS).parse(buffer, in);
             if (parsed == null) {
                 throw new EOFException();
@@ -69,7 +65,59 @@ final class Exchange implements AutoCloseable {
         }
     }
 
-    private static void send(ClassicHttpRequest request, byte[] json, OutputStream out) throws HttpException {
+    /**
+     * Sends the request and reads the response headers.
+     *
+     * @param connection the connection, which is closed with the exchange or if this method fails
+     * @param json the request body, or an empty array
+     */
+    static Exchange start(Transport transport, Connection connection, ClassicHttpRequest request, byte[] json)
+            throws AgentException {
+        send(request, json, connection.out());
+        return new Exchange(transport, connection, new SessionInputBufferImpl(BUFFER_SIZE, BUFFER_SIZE));
+    }
+
+    /**
+     * Sends the body for which the agent has asked with "100 Continue", and reads the headers of the final response.
+     *
+     * @throws IOException if the content cannot be read. The connection is then closed
+     */
+    Exchange continueWith(InputStream content, long bytes, Duration idleTimeout, LongConsumer progress)
+            throws AgentException, IOException {
+        byte[] chunk = new byte[UPLOAD_BUFFER_SIZE];
+        long sent = 0;
+        try {
+            while (sent < bytes) {
+                int count = content.read(chunk, 0, (int) Math.min(chunk.length, bytes - sent));
+                if (count < 0) {
+                    throw new EOFException("it has become shorter");
+                }
+                connection.setTimeout(idleTimeout);
+                if (!trySend(chunk, count)) {
+                    break;
+                }
+                sent += count;
+                progress.accept(sent);
+            }
+        } catch (IOException e) {
+            connection.close();
+            throw e;
+        }
+        return new Exchange(transport, connection, buffer);
+    }
+
+    /** Returns false if the connection has ended. If the agent has ended it, its response has the reason. */
+    private boolean trySend(byte[] chunk, int count) {
+        try {
+            connection.out().write(chunk, 0, count);
+            connection.out().flush();
+            return true;
+        } catch (IOException e) {
+            return false;
+        }
+    }
+
+    private static void send(ClassicHttpRequest request, byte[] json, OutputStream out) {
         request.addHeader("Host", "localhost");
         request.addHeader("Connection", "close");
         if (json.length > 0) {
@@ -83,6 +131,8 @@ final class Exchange implements AutoCloseable {
             buffer.flush(out);
         } catch (IOException ignored) {
             // The agent may reject a request and close the connection early. The response contains the reason.
+        } catch (HttpException e) {
+            throw new IllegalArgumentException("invalid request", e);
         }
     }
 

@@ -257,11 +257,27 @@ public final class OperationRunner {
     private OperationView submit(OperationRequest request, Duration timeout, boolean patient)
             throws AgentException, CommandException, InterruptedException {
         String idempotencyKey = UUID.randomUUID().toString();
+        return retry(() -> host.client().startOperation(request, idempotencyKey), timeout, patient);
+    }
+
+    /** A mutating request that can be repeated. */
+    @FunctionalInterface
+    public interface Attempt<T> {
+        T send() throws AgentException, CommandException;
+    }
+
+    /** Sends a request that precedes an operation, and repeats it if the agent is restarting. */
+    public <T> T sendAfterRestart(Attempt<T> attempt) throws AgentException, CommandException, InterruptedException {
+        return retry(attempt, AGENT_RESTART_TIMEOUT, false);
+    }
+
+    private <T> T retry(Attempt<T> attempt, Duration timeout, boolean patient)
+            throws AgentException, CommandException, InterruptedException {
         long deadlineNanos = System.nanoTime() + timeout.toNanos();
         Backoff backoff = new Backoff();
         for (boolean first = true; ; first = false) {
             try {
-                return host.client().startOperation(request, idempotencyKey);
+                return attempt.send();
             } catch (AgentException e) {
                 if (!isWorthRetrying(e, first, patient) || System.nanoTime() - deadlineNanos >= 0) {
                     throw ctl.translate(e, host);

@@ -28,10 +28,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
-import io.etcdagent.protocol.client.SshTransport;
 import java.io.IOException;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -49,9 +46,6 @@ import org.jspecify.annotations.Nullable;
 public final class RebuildScreen implements Operator {
 
     private static final String UNCHANGED = " Nothing was changed.";
-
-    /** Where the operator is told to copy a backup. The agent's sandbox hides /tmp, /home and /root. */
-    private static final String COPY_PATH = "/var/lib/etcd-agent/restore.db";
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
@@ -306,31 +300,7 @@ public final class RebuildScreen implements Operator {
                         .anyMatch(candidate -> candidate.data().revision() > 1)) {
             return notice;
         }
-        List<NextStep> copy = stepsToCopy();
-        return copy.isEmpty()
-                ? notice.withNext(NextStep.forCaller("To find a backup to restore", command("backup list")))
-                : notice.withNext(copy);
-    }
-
-    /** Returns the steps for a backup that is a file on this machine, or none if it is not or the agent is local. */
-    public List<NextStep> stepsToCopy() {
-        String backup = request.backup();
-        AgentHost host = hosts.get(0);
-        if (backup == null || host.address().isEmpty() || !Files.isRegularFile(Path.of(backup))) {
-            return List.of();
-        }
-        String install =
-                "$([ $(id -u) = 0 ] || echo sudo) install -m 0600 -o $(stat -c %U /var/lib/etcd-agent) /dev/stdin "
-                        + COPY_PATH;
-        String destination = host.ssh().map(SshTransport::name).orElse(host.name());
-        return List.of(
-                NextStep.forCaller(
-                        "To copy the file from this machine to " + host.name(),
-                        "ssh " + ShellWords.quote(destination) + " " + ShellWords.quote(install) + " <"
-                                + ShellWords.quote(backup)),
-                NextStep.forCaller(
-                        "To restore that copy",
-                        command("restore " + COPY_PATH + (request.dryRun() ? " --dry-run" : ""))));
+        return notice.withNext(NextStep.forCaller("To find a backup to restore", command("backup list")));
     }
 
     private ExitCode reportNotAccepted(RebuildPlan plan) {

@@ -58,6 +58,19 @@ final class RemoteHost implements Host {
     }
 
     @Override
+    public Copy upload(OperationRequest request) throws HostException, InterruptedException {
+        try {
+            return RestoreFile.upload(ctl, host, request)::close;
+        } catch (AgentException e) {
+            throw translate(e);
+        } catch (CommandException e) {
+            Notice cause = e.notice();
+            Notice notice = new Notice("The file was not copied to " + name() + ".", causesOf(cause), cause.next());
+            throw new HostException(new Obstacle(this, notice, List.of()), false);
+        }
+    }
+
+    @Override
     public OperationView submit(OperationRequest request) throws HostException, InterruptedException {
 
         try {
@@ -82,6 +95,11 @@ final class RemoteHost implements Host {
         return ctl.steps(host).apply(steps);
     }
 
+    /** Leaves out the summary of a refusal. It says that nothing was changed, which is true only for this host. */
+    private static List<String> causesOf(Notice failure) {
+        return failure.details().isEmpty() ? List.of(failure.summary()) : failure.details();
+    }
+
     private HostException translate(Exception failure) {
         if (failure instanceof AgentUnreachableException e) {
             Notice notice = e.reason().isOnAgentHost()
@@ -96,8 +114,7 @@ final class RemoteHost implements Host {
         }
         Notice cause =
                 failure instanceof CommandException e ? e.notice() : Notice.of(String.valueOf(failure.getMessage()));
-        // The summary of a refusal says that nothing was changed, which is true only for this host.
-        List<String> details = cause.details().isEmpty() ? List.of(cause.summary()) : cause.details();
+        List<String> details = causesOf(cause);
         if (failure instanceof AgentProtocolException
                 || (failure instanceof AgentProblemException e
                         && e.problem().status() == HttpURLConnection.HTTP_BAD_REQUEST

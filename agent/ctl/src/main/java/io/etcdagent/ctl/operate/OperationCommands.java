@@ -10,6 +10,8 @@ import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.RebuildScreen;
 import io.etcdagent.ctl.multihost.RestartScreen;
 import io.etcdagent.ctl.multihost.Survey;
+import io.etcdagent.ctl.multihost.RestoreFile;
+import io.etcdagent.ctl.rebuild.ClusterRebuild;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Action.Call;
@@ -26,6 +28,7 @@ import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.Upload;
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.util.ArrayList;
@@ -332,27 +335,34 @@ public final class OperationCommands {
 
         ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup, @Nullable String cluster)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request = request(backup == null ? OperationKind.REBUILD : OperationKind.RESTORE)
-                    .withBackup(backup)
-                    .withDryRun(dryRun);
-            RebuildScreen screen = new RebuildScreen(ctl, request);
-            if (ctl.hosts().size() > 1) {
-                return screen.run(Optional.ofNullable(cluster));
-            }
-            if (cluster != null) {
+            if (cluster != null && ctl.hosts().size() == 1) {
                 throw CommandException.usage("--cluster needs a list in --host.");
             }
-            OperationRunner runner = new OperationRunner(ctl);
-            List<NextStep> copy = screen.stepsToCopy();
-            SourceView source = copy.isEmpty()
-                    ? null
-                    : runner.runQuietly(request.withDryRun(true)).source();
-            if (source != null && source.revision() == 0) {
-                throw CommandException.refused(
-                        Notice.of(ctl.host().name() + " has no usable copy of that backup. Nothing was changed.")
-                                .withNext(copy),
-                        List.of());
+            OperationRequest request = request(backup == null ? OperationKind.REBUILD : OperationKind.RESTORE)
+                    .withBackup(backup == null ? null : RestoreFile.resolve(ctl, backup))
+                    .withDryRun(dryRun);
+            if (ctl.hosts().size() > 1) {
+                return new RebuildScreen(ctl, request).run(Optional.ofNullable(cluster));
             }
+            if (!request.restoresFile()) {
+                return rebuildOneHost(ctl, request);
+            }
+            OperationRequest withId = request.withRequestId(UUID.randomUUID().toString());
+            AgentHost host = ctl.host();
+            ctl.terminal()
+                    .printError(
+                            ClusterRebuild.describeCopy(request, host.address().isEmpty() ? "the agent" : host.name()));
+            Upload copy = RestoreFile.upload(ctl, host, withId);
+            try {
+                return rebuildOneHost(ctl, withId);
+            } finally {
+                copy.close();
+            }
+        }
+
+        private ExitCode rebuildOneHost(EtcdAgentCtl ctl, OperationRequest request)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRunner runner = new OperationRunner(ctl);
             // The agent refuses every rebuild without consent, and says whom to name.
             return dryRun || request.acceptLoss() != null || !ctl.terminal().interactive()
                     ? runner.run(request)
@@ -378,7 +388,7 @@ public final class OperationCommands {
             })
     public static final class RestoreCommand extends RebuildingCommand {
 
-        @Parameters(paramLabel = "BACKUP", description = "A name from 'backup list', or a path on one of the hosts")
+        @Parameters(paramLabel = "BACKUP", description = "A file on this machine, or a name from 'backup list'")
         private String backup = "";
 
         @Option(

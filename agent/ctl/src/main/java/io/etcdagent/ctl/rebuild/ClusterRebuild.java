@@ -30,6 +30,7 @@ import java.util.stream.Stream;
  * operation of one agent, with its own gates.
  *
  * <ol>
+ *   <li>If the backup is the operator's file, copy it to the first host that responds.
  *   <li>Examine every host, choose the source, and check the future join of each other host.
  *   <li>Show the plan, and get the operator's consent.
  *   <li>Prepare the source, and check the joins again against the staged data. Up to here, a failure is a refusal.
@@ -68,11 +69,31 @@ public final class ClusterRebuild {
     /**
      * Runs what remains of the procedure.
      *
-     * @throws HostException if no host can be examined, in which case nothing was changed
+     * @throws HostException if no host can be examined or the file cannot be copied, in which case nothing was changed
      * @throws IOException if the operator's answer cannot be read
      */
     public RebuildResult run() throws HostException, IOException, InterruptedException {
-        RebuildPlan plan = plan();
+        operator.showProgress("Checking " + describe(hosts) + ".");
+        List<HostException> absent = new ArrayList<>();
+        List<Host> idle = findIdleHosts(absent);
+        if (!request.restoresFile() || idle.isEmpty()) {
+            return carryOut(plan(idle, absent));
+        }
+        operator.showProgress(describeCopy(request, idle.get(0).name()));
+        Host.Copy copy = idle.get(0).upload(request);
+        try {
+            return carryOut(plan(idle, absent));
+        } finally {
+            copy.delete();
+        }
+    }
+
+    /** Returns the announcement that the request's file is copied to a host. */
+    public static String describeCopy(OperationRequest request, String host) {
+        return "Copying " + request.backup() + " to " + host + ".";
+    }
+
+    private RebuildResult carryOut(RebuildPlan plan) throws IOException, InterruptedException {
         if (plan.rebuilt() && plan.others().isEmpty()) {
             return joinOthers(plan, List.of());
         }
@@ -115,10 +136,8 @@ public final class ClusterRebuild {
 
     // ---- planning ----
 
-    private RebuildPlan plan() throws HostException, InterruptedException {
-        operator.showProgress("Checking " + describe(hosts) + ".");
-        List<HostException> absent = new ArrayList<>();
-        List<Candidate> candidates = examine(findIdleHosts(absent), absent);
+    private RebuildPlan plan(List<Host> idle, List<HostException> absent) throws HostException, InterruptedException {
+        List<Candidate> candidates = examine(idle, absent);
         if (candidates.isEmpty()) {
             throw absent.get(0);
         }

@@ -15,6 +15,15 @@ public interface Host {
     /** Runs a health check. */
     HealthReport health() throws HostException;
 
+    /** Copies the operator's file that the request names to this host, for the operations with the request's ID. */
+    Copy upload(OperationRequest request) throws HostException, InterruptedException;
+
+    /** A file on the host. The agent also deletes it if the connection ends, or the agent restarts. */
+    @FunctionalInterface
+    interface Copy {
+        void delete();
+    }
+
     /** Starts an operation at most once. After an exception, it may have been started nevertheless. */
     OperationView submit(OperationRequest request) throws HostException, InterruptedException;
 

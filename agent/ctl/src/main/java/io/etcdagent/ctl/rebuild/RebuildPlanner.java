@@ -245,7 +245,7 @@ public final class RebuildPlanner {
             return refuse(Obstacle.of(
                     usable.get(0).host(),
                     "The hosts have different backups of that name.",
-                    NextStep.manual("Give the right one a name of its own")));
+                    NextStep.manual("Copy the right one to this machine, and restore it by its path")));
         }
         Candidate source = Collections.max(
                 usable,
@@ -271,12 +271,21 @@ public final class RebuildPlanner {
                 Comparator.comparing((Candidate candidate) -> candidate.data().revision())
                         .thenComparing(candidate -> candidate.details().condition() != SourceCondition.MISSING));
         String summary = backup ? "No host has a usable copy of that backup." : "No host has usable data.";
-        return closest.details().condition() == SourceCondition.MISSING
-                ? Obstacle.of(closest.host(), summary)
-                : new Obstacle(
-                        closest.host(),
-                        Notice.of(summary + " The best is on " + closest.host().name() + "."),
-                        closest.failed(GateId.DATA_SOURCE, GateId.INTACT_DATA));
+        List<GateView> gates = closest.failed(GateId.DATA_SOURCE, GateId.INTACT_DATA);
+        if (request.restoresFile()) {
+            return new Obstacle(closest.host(), Notice.of("The file cannot be restored."), gates);
+        }
+        if (closest.details().condition() == SourceCondition.MISSING) {
+            return Obstacle.of(
+                    closest.host(),
+                    backup
+                            ? request.backup() + " is neither a backup on these hosts nor a file on this machine."
+                            : summary);
+        }
+        return new Obstacle(
+                closest.host(),
+                Notice.of(summary + " The best is on " + closest.host().name() + "."),
+                gates);
     }
 
     private List<Obstacle> findObstacles(Candidate source) {

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
+import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
@@ -31,6 +32,7 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.UsersView;
+import java.io.InputStream;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
@@ -53,6 +55,7 @@ public record AgentApi(
         JobGuard guard,
         Supplier<BackupsView> backups,
         BackupStarter backupStarter,
+        Uploader uploader,
         Supplier<String> metrics) {
 
     /** Accepts an intentional restore of the cluster. */
@@ -72,6 +75,12 @@ public record AgentApi(
     @FunctionalInterface
     public interface BackupStarter {
         BackupsView start(BackupRequest request) throws RequestRefusedException;
+    }
+
+    /** Receives the file for a restore, which can take hours. The caller must release the result. */
+    @FunctionalInterface
+    public interface Uploader {
+        Uploads.Hold receive(String requestId, long bytes, InputStream content) throws ApiException;
     }
 
     /** Reports the health of this node and the cluster. Does not require a quorum. */

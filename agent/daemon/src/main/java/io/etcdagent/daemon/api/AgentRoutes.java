@@ -3,6 +3,7 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Request;
+import io.etcdagent.daemon.api.http.RequestBody;
 import io.etcdagent.daemon.api.http.Response;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.api.http.Router.Endpoint;
@@ -17,6 +18,7 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.SnapshotQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
+import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
@@ -42,6 +44,8 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -115,6 +119,7 @@ public final class AgentRoutes {
                 events(ROLLOUT_BY_ID + Routes.EVENTS, this::rolloutEvents),
                 get(Routes.BACKUPS, request -> agent.backups().get()),
                 new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
+                new Route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, this::keys),
                 new Route(Method.GET, Routes.KEYS + "/{key}", Role.INSPECT, Routes.JSON, this::key),
@@ -259,6 +264,29 @@ public final class AgentRoutes {
         } catch (RequestRefusedException e) {
             throw OperationsApi.toApiException(e);
         }
+    }
+
+    /** Receives a file, and responds with a stream of heartbeats. The copy is kept until that stream ends. */
+    private Response upload(Request request) throws ApiException {
+        String requestId = request.pathVariable("id");
+        RequestParser.checkRequestId(requestId);
+        RequestBody body = request.upload();
+        return new Response.Body(
+                Routes.JSON_LINES,
+                /* unbounded= */ false,
+                output -> {
+                    Uploads.Hold copy = agent.uploader().receive(requestId, body.length(), body);
+                    try {
+                        output.write(new byte[] {'\n'}, 0, 1);
+                        CompletableFuture<Boolean> disconnected = new CompletableFuture<>();
+                        output.onDisconnect(() -> disconnected.complete(true));
+                        disconnected
+                                .completeOnTimeout(false, Uploads.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                                .join();
+                    } finally {
+                        copy.release();
+                    }
+                });
     }
 
     private AcceptedRollback acceptRollback(Request request) throws ApiException {

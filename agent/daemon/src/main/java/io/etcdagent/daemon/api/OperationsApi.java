@@ -43,7 +43,7 @@ public final class OperationsApi implements AgentApi.Operations {
             throws ApiException {
         try {
             if (operations.findByKey(key).isEmpty()) {
-                refuseIfRestarting(request.kind());
+                refuseIfRestarting(restartCheck.apply(request.kind()));
             }
             return operations.submit(request, caller.name(), Duration.ZERO, key);
         } catch (RequestRefusedException e) {
@@ -51,8 +51,7 @@ public final class OperationsApi implements AgentApi.Operations {
         }
     }
 
-    private void refuseIfRestarting(OperationKind kind) throws ApiException {
-        Optional<String> reason = restartCheck.apply(kind);
+    static void refuseIfRestarting(Optional<String> reason) throws ApiException {
         if (reason.isPresent()) {
             throw ProblemType.RESTARTING.toException(reason.get() + " The agent is restarting. Nothing was changed.");
         }

@@ -58,9 +58,10 @@ final class RequestParser {
         require(!operation.dryRun() || operation.kind() != OperationKind.RELEASE, "A release cannot be a dry run.");
         checkReason(operation.reason());
         checkHook(operation.hook());
+        checkRequestId(operation.requestId());
         require(
-                FieldRules.isId(operation.requestId()),
-                "\"requestId\" must be a short word of letters, digits and hyphens.");
+                !operation.restoresFile() || operation.requestId() != null,
+                "\"backup\" must be the name of a backup, unless a file was uploaded under the \"requestId\".");
         require(
                 FieldRules.isLine(operation.subject()) && FieldRules.isLine(operation.failure()),
                 "\"backup\", \"member\", \"program\" and \"failure\" must each be one line.");
@@ -129,6 +130,10 @@ final class RequestParser {
         RolloutChangeRequest change = read(request, RolloutChangeRequest.class);
         checkReason(change.reason());
         return change;
+    }
+
+    static void checkRequestId(@Nullable String requestId) throws ApiException {
+        require(FieldRules.isId(requestId), "\"requestId\" must be a short word of letters, digits and hyphens.");
     }
 
     static BackupRequest parseBackup(Request request) throws ApiException {

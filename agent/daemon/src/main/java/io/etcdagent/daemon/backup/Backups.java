@@ -769,8 +769,7 @@ public final class Backups implements AutoCloseable {
         RevisionDrop drop = revisionDrop;
         Step remedy = drop == null
                 ? findCause
-                : Steps.previewRebuild(
-                        Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(Path.of(drop.higherBackup())));
+                : Steps.previewRebuild(Place.WHOLE_CLUSTER, "To preview a restore", Optional.of(drop.higherBackup()));
         describeErrors()
                 .ifPresent(errors -> checks.add(CheckView.warning(
                         DiagnosisId.BACKUP_ERRORS,

@@ -58,6 +58,7 @@ public final class FakeAgentApi
     public record Subscription<T>(Response.Subscriber<? super T> subscriber, CountDownLatch closed) {}
 
     public volatile HealthReport health = Samples.health(Verdict.HEALTHY, Verdict.HEALTHY, false);
+    public volatile AgentApi.Uploader uploader = (requestId, bytes, content) -> () -> {};
     public final Queue<StartCall> startCalls = new ConcurrentLinkedQueue<>();
     /** Held while an operation subscriber unsubscribes, to mimic a source that also holds its lock while publishing. */
     public final Object publisherLock = new Object();
@@ -113,6 +114,7 @@ public final class FakeAgentApi
                         new GuardResponse(GuardResponse.Decision.WAIT, Notice.of("The job is waiting.")),
                 () -> Samples.BACKUPS,
                 request -> Samples.BACKUPS,
+                (requestId, bytes, content) -> uploader.receive(requestId, bytes, content),
                 () -> Samples.METRICS);
         return new AgentRoutes(api).routes();
     }

@@ -66,6 +66,11 @@ public final class OpenApiSpec {
         String method = route.split(" ", 2)[0];
         String path = route.split(" ", 2)[1];
         Node operation = operation(route);
+        if (operation.has("requestBody")
+                && !operation.get("requestBody").get("content").has("application/json")) {
+            // The response to an upload does not end by itself. UploadTest covers it.
+            return List.of();
+        }
         List<Node> parameters = new ArrayList<>();
         for (Node pathOrOperation : List.of(document.get("paths").get(path), operation)) {
             if (pathOrOperation.has("parameters")) {

@@ -69,7 +69,13 @@ public final class SimulatedHost {
      *
      * @param path a WAL segment, a snapshot or a backup
      */
-    public record DataCopy(String path, EtcdData data) {}
+    public record DataCopy(String path, EtcdData data) {
+
+        /** Returns the name of the file, which is that of a backup. */
+        public String name() {
+            return path.substring(path.lastIndexOf('/') + 1);
+        }
+    }
 
     private final Scheduler scheduler;
     private final SimulatedEtcd etcd;

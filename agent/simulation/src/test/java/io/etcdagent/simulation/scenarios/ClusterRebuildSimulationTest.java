@@ -59,6 +59,7 @@ import org.junit.jupiter.api.Timeout;
  *   <li>An obstacle that exists from the start is a refusal, and a refusal has touched no host.
  *   <li>The cluster ends with all its old writes, or with all writes of the source, once the printed steps are
  *       followed.
+ *   <li>No copy of the operator's file remains.
  *   <li>No host has newer data or a newer backup than the plan announces, and a rebuild uses the newest data.
  * </ul>
  */
@@ -68,6 +69,8 @@ class ClusterRebuildSimulationTest {
     private static final long FIRST_SEED = Long.getLong("simulation.firstSeed", 0);
 
     private static final int MAX_REPETITIONS = 6;
+
+    private static final String FILE = "/srv/etcd.db";
 
     private static final class Schedule {
 
@@ -168,24 +171,32 @@ class ClusterRebuildSimulationTest {
         // ---- situations ----
 
         private void takeBackup() {
+            takeBackup(/* asFile= */ random.nextBoolean());
+        }
+
+        /** Requests the restore of a new backup, by its name or as a file on the workstation. */
+        private void takeBackup(boolean asFile) {
             SimulatedHost host = fixture.pick(hosts);
             boolean withAlarm = random.nextInt(5) == 0;
             requiredWrites = List.copyOf(fixture.clients.acknowledged());
             if (withAlarm) {
                 fixture.etcd.raise(new Alarm(fixture.node(host).runningData().memberId(), "NOSPACE"));
             }
-            String path = backUp(host);
+            SimulatedHost.DataCopy backup = backUp(host);
             if (withAlarm) {
                 shell.run(host, "etcdctl alarm disarm");
             }
             if (random.nextInt(4) == 0) {
-                fixture.pick(hosts).copyFrom(host, path);
+                fixture.pick(hosts).copyFrom(host, backup.path());
             }
-            request = OperationRequest.newCluster(path);
+            workstation.writeFile(
+                    FILE,
+                    host.disk().find(backup.path()).orElseThrow().content().bytes());
+            request = OperationRequest.newCluster(asFile ? FILE : backup.name());
             scheduler.sleep(Duration.ofSeconds(5), "write after the backup");
         }
 
-        private String backUp(SimulatedHost host) {
+        private SimulatedHost.DataCopy backUp(SimulatedHost host) {
             scheduler.sleep(Duration.ofSeconds(1), "replicate");
             assertEquals(
                     Statistics.Outcome.SUCCEEDED,
@@ -195,7 +206,7 @@ class ClusterRebuildSimulationTest {
                     .findFirst()
                     .orElseThrow();
             backupRevisions.put(host.name(), backup.data().revision());
-            return backup.path();
+            return backup;
         }
 
         /** Stops the members one after another, so that their data differs, and wipes some of them. */
@@ -436,6 +447,31 @@ class ClusterRebuildSimulationTest {
                     List.of(),
                     required.stream().filter(write -> !data.contains(write)).toList(),
                     "lost writes");
+            awaitNoCopies();
+        }
+
+        private List<String> findCopies() {
+            List<String> copies = new ArrayList<>();
+            hosts.forEach(host -> host.disk()
+                    .find(SimulatedDisk.STATE_DIRECTORY)
+                    .orElseThrow()
+                    .forEachFile(host.name(), (path, file) -> copies.add(path)));
+            return copies.stream()
+                    .filter(path -> path.contains("copy-for-restore"))
+                    .toList();
+        }
+
+        private void awaitNoCopies() {
+            fixture.await("no copy of the file remains", () -> findCopies().isEmpty());
+        }
+
+        /** Runs a restore of the file that must end before it has touched any host. */
+        private void assertChangesNothing(OperationRequest attempt, Optional<Status> expected) throws Exception {
+            List<Object> before = describeHosts();
+            assertEquals(expected, workstation.run(attempt).map(RebuildResult::status));
+            endFaults();
+            awaitNoCopies();
+            assertEquals(before, describeHosts());
         }
     }
 
@@ -449,6 +485,62 @@ class ClusterRebuildSimulationTest {
     @Tag("ci")
     void randomSchedule_keepsInvariants() {
         Scheduler.runMany(Scheduler.longRuns(100), scheduler -> new Schedule(scheduler).run());
+    }
+
+    @Test
+    void file_copyFailsOrIsLost_changesNothingAndLeavesNoCopy() {
+        Scheduler.runMany(2, scheduler -> {
+            Schedule schedule = new Schedule(scheduler);
+            schedule.takeBackup(/* asFile= */ true);
+            OperationRequest request = schedule.request;
+            SimulatedHost first = schedule.hosts.get(0);
+
+            schedule.workstation.cutNextCopy();
+            schedule.assertChangesNothing(request, Optional.empty());
+
+            first.disk().volume(Area.STATE).limitUsableSpace(OptionalLong.of(200 << 20));
+            schedule.assertChangesNothing(request, Optional.empty());
+            first.disk().volume(Area.STATE).limitUsableSpace(OptionalLong.empty());
+
+            schedule.workstation.afterRequests(schedule.hosts.size() + 1, () -> {
+                assertEquals(1, schedule.findCopies().size());
+                first.crash(Duration.ofSeconds(2));
+            });
+            schedule.assertChangesNothing(request, Optional.of(Status.REFUSED));
+
+            List<String> names =
+                    schedule.hosts.stream().map(SimulatedHost::name).toList();
+            schedule.assertChangesNothing(
+                    request.withAcceptLoss(names).withDryRun(true), Optional.of(Status.WOULD_PROCEED));
+
+            assertEquals(
+                    Optional.of(Status.COMPLETE),
+                    schedule.workstation.run(request).map(RebuildResult::status));
+            schedule.checkCluster();
+        });
+    }
+
+    @Test
+    void file_connectionEndsDuringRestore_isKeptForThatOperation() {
+        Scheduler.runMany(2, scheduler -> {
+            Schedule schedule = new Schedule(scheduler);
+            schedule.takeBackup(/* asFile= */ true);
+            SimulatedHost first = schedule.hosts.get(0);
+            // Each host is examined, each other host is checked, and then the source is prepared.
+            schedule.workstation.afterRequests(2 * schedule.hosts.size(), () -> {
+                schedule.fixture.await(
+                        "the data is being staged",
+                        () -> first.disk()
+                                .find(SimulatedDisk.DATA_DIRECTORY + "/staged-by-etcd-agent")
+                                .isPresent());
+                schedule.workstation.disconnect(first, Duration.ZERO);
+            });
+
+            assertEquals(
+                    Optional.of(Status.COMPLETE),
+                    schedule.workstation.run(schedule.request).map(RebuildResult::status));
+            schedule.checkCluster();
+        });
     }
 
     @Test

@@ -433,8 +433,9 @@ class HarmfulChangeSimulationTest {
                 shell.run(survivor, "etcd-agentctl backup now").outcome());
         List<String> knownCopies =
                 survivor.allCopies().stream().map(DataCopy::path).toList();
-        String backup = knownCopies.stream()
-                .filter(path -> path.startsWith(SimulatedDisk.BACKUP_DIRECTORY))
+        String backup = survivor.allCopies().stream()
+                .filter(copy -> copy.path().startsWith(SimulatedDisk.BACKUP_DIRECTORY))
+                .map(DataCopy::name)
                 .findFirst()
                 .orElseThrow();
         fixture.hosts.stream().filter(host -> host != survivor).forEach(SimulatedHost::powerOff);

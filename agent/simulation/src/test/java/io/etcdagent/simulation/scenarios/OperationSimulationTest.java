@@ -385,7 +385,7 @@ class OperationSimulationTest {
                     hosts.forEach(member -> member.unit().stopManually());
                     settle();
                     host.wipeData();
-                    rebuild(Optional.of(host.allCopies().get(0).path()));
+                    rebuild(Optional.of(host.allCopies().get(0).name()));
                 }
                 case JOIN -> run(newSpare(), joinRequest(), () -> voters().contains("host4"));
                 case JOIN_REPLACE -> {

@@ -7,11 +7,13 @@ import io.etcdagent.ctl.rebuild.Obstacle;
 import io.etcdagent.ctl.rebuild.Operator;
 import io.etcdagent.ctl.rebuild.RebuildPlan;
 import io.etcdagent.ctl.rebuild.RebuildResult;
+import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
+import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -22,11 +24,14 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
+import java.io.ByteArrayInputStream;
 import java.io.IOException;
+import java.io.InputStream;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
@@ -50,6 +55,12 @@ final class SimulatedWorkstation implements Operator {
     private final Consumer<RebuildPlan> planListener;
     private final Map<SimulatedHost, Long> disconnectedUntil = new HashMap<>();
     private final Map<Integer, Runnable> faults = new HashMap<>();
+    private final Map<String, byte[]> files = new HashMap<>();
+
+    /** Ends the connection that keeps a copy on a host. */
+    private final Map<SimulatedHost, Host.Copy> openUploads = new HashMap<>();
+
+    private boolean cutsNextCopy;
     private int requests;
     private int commands;
     private boolean delaysNextRequest;
@@ -112,6 +123,21 @@ final class SimulatedWorkstation implements Operator {
 
     void disconnect(SimulatedHost host, Duration duration) {
         disconnectedUntil.put(host, scheduler.deadlineAfter(duration));
+        endUpload(host);
+    }
+
+    private void endUpload(SimulatedHost host) {
+        Optional.ofNullable(openUploads.remove(host)).ifPresent(Host.Copy::delete);
+    }
+
+    /** Puts a file on the workstation. */
+    void writeFile(String path, byte[] content) {
+        files.put(path, content);
+    }
+
+    /** Has the next copy of a file end halfway. */
+    void cutNextCopy() {
+        cutsNextCopy = true;
     }
 
     /** Has the next request fail, and reach its agent some time later. */
@@ -181,6 +207,34 @@ final class SimulatedWorkstation implements Operator {
         @Override
         public HealthReport health() throws HostException {
             return call(Duration.ZERO, api -> api.health().freshHealth());
+        }
+
+        @Override
+        public Copy upload(OperationRequest request) throws HostException {
+            byte[] file = Objects.requireNonNull(files.get(request.backup()));
+            InputStream content = new ByteArrayInputStream(file, 0, cutsNextCopy ? file.length / 2 : file.length);
+            cutsNextCopy = false;
+            Copy copy = call(Duration.ZERO, api -> {
+                Uploads.Hold hold =
+                        api.uploader().receive(Objects.requireNonNull(request.requestId()), file.length, content);
+                return () -> release(api, hold);
+            });
+            openUploads.put(host, copy);
+            return () -> endUpload(host);
+        }
+
+        /** Does what the agent does when the connection ends, unless that process has died. */
+        private void release(AgentApi receiver, Uploads.Hold hold) {
+            try {
+                host.call(api -> {
+                    if (api.equals(receiver)) {
+                        hold.release();
+                    }
+                    return true;
+                });
+            } catch (ApiException | RequestRefusedException e) {
+                throw new AssertionError(e);
+            }
         }
 
         @Override

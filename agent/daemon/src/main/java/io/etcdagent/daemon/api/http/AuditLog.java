@@ -50,10 +50,10 @@ public final class AuditLog {
         }
     }
 
-    /** Logs a data read before it starts. */
-    void recordRead(Request request) {
+    /** Logs a data read or an upload before it starts. */
+    void recordStream(Request request, String kind) {
         if (shouldLog(request.caller())) {
-            log.info("{} {} -> data read", describeCaller(request.caller()), describeRequest(request));
+            log.info("{} {} -> {}", describeCaller(request.caller()), describeRequest(request), kind);
         }
     }
 

@@ -113,7 +113,8 @@ public final class HttpServer implements AutoCloseable {
     /**
      * The timeouts for client connections.
      *
-     * @param idle the maximum time from the end of a response until the next request is fully received
+     * @param idle the maximum time from the end of a response until the next request is fully received, and the
+     *     longest pause in an upload
      * @param write the maximum time that a client may go without reading its response
      * @param heartbeat the interval at which an idle stream sends an empty line to detect a disconnected client
      * @param shutdown the grace period for in-flight responses when the server closes
@@ -176,6 +177,7 @@ public final class HttpServer implements AutoCloseable {
                 .addLast(new WriteTimeoutHandler(timeouts.write().toNanos(), TimeUnit.NANOSECONDS))
                 .addLast(new RequestHandler.ReadSuspender())
                 .addLast(new HttpServerCodec(config, MAX_PIPELINE_DEPTH))
+                .addLast(new UploadDecoder(caller, timeouts.idle()))
                 .addLast(new RequestHandler.BodyAggregator())
                 // Placed after the aggregator, so that only complete requests reset the idle timer. This protects
                 // against clients that send a request one byte at a time.

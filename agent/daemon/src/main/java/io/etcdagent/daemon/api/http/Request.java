@@ -26,6 +26,7 @@ public final class Request {
     private final String query;
     private final Map<String, String> headers;
     private final String body;
+    private final Optional<RequestBody> upload;
     private final Caller caller;
 
     // Set by bind() before the route is invoked.
@@ -42,6 +43,16 @@ public final class Request {
      * @param body the body, or an empty string
      */
     public Request(String method, String target, Map<String, String> headers, String body, Caller caller) {
+        this(method, target, headers, body, Optional.empty(), caller);
+    }
+
+    Request(
+            String method,
+            String target,
+            Map<String, String> headers,
+            String body,
+            Optional<RequestBody> upload,
+            Caller caller) {
         String[] parts = target.split("\\?", 2);
         this.method = method;
         this.target = target;
@@ -49,6 +60,7 @@ public final class Request {
         this.query = parts.length > 1 ? parts[1] : "";
         this.headers = headers;
         this.body = body;
+        this.upload = upload;
         this.caller = header(Routes.SUDO_USER).map(caller::withSudoUser).orElse(caller);
     }
 
@@ -78,6 +90,12 @@ public final class Request {
 
     public String body() {
         return body;
+    }
+
+    /** Returns the body of an upload, which has yet to be read. */
+    public RequestBody upload() throws ApiException {
+        return upload.orElseThrow(() -> ProblemType.UNSUPPORTED_MEDIA_TYPE.toException(
+                "An upload requires Content-Type: " + Routes.OCTET_STREAM + " and a Content-Length."));
     }
 
     public Caller caller() {

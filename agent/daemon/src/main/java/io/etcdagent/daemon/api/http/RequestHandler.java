@@ -21,6 +21,7 @@ import io.netty.handler.codec.http.HttpHeaderValues;
 import io.netty.handler.codec.http.HttpMessage;
 import io.netty.handler.codec.http.HttpObject;
 import io.netty.handler.codec.http.HttpObjectAggregator;
+import io.netty.handler.codec.http.HttpRequest;
 import io.netty.handler.codec.http.HttpResponse;
 import io.netty.handler.codec.http.HttpResponseStatus;
 import io.netty.handler.codec.http.HttpUtil;
@@ -154,7 +155,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         HttpServer.close(channel, caller.name() + ": " + reason);
     }
 
-    /** Handles a complete request, or the {@link Problem} emitted for an oversized one. */
+    /** Handles a complete request, an upload, or the {@link Problem} emitted for an oversized one. */
     @Override
     public void channelRead(ChannelHandlerContext ctx, Object message) {
         requestInFlight = true;
@@ -163,23 +164,31 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             send(router.malformedRequestResponse(caller, tooLarge));
             return;
         }
+        if (message instanceof UploadDecoder.Upload upload) {
+            handle(upload.head(), "", Optional.of(upload.body()));
+            return;
+        }
         FullHttpRequest httpRequest = (FullHttpRequest) message;
         try {
-            Optional<String> error = validate(httpRequest);
-            supportsChunked = !httpRequest.protocolVersion().equals(HttpVersion.HTTP_1_0);
-            closeAfterResponse = error.isPresent() || !supportsChunked || !HttpUtil.isKeepAlive(httpRequest);
-            if (error.isPresent()) {
-                send(router.malformedRequestResponse(caller, ProblemType.BAD_REQUEST.toProblem(error.get())));
-            } else {
-                dispatch(toRequest(httpRequest));
-            }
+            handle(httpRequest, httpRequest.content().toString(StandardCharsets.UTF_8), Optional.empty());
         } finally {
             httpRequest.release();
         }
     }
 
+    private void handle(HttpRequest head, String body, Optional<RequestBody> upload) {
+        Optional<String> error = validate(head);
+        supportsChunked = !head.protocolVersion().equals(HttpVersion.HTTP_1_0);
+        closeAfterResponse = error.isPresent() || upload.isPresent() || !supportsChunked || !HttpUtil.isKeepAlive(head);
+        if (error.isPresent()) {
+            send(router.malformedRequestResponse(caller, ProblemType.BAD_REQUEST.toProblem(error.get())));
+        } else {
+            dispatch(new Request(head.method().name(), head.uri(), headersOf(head), body, upload, caller));
+        }
+    }
+
     /** Returns an error message if the request is malformed. */
-    private static Optional<String> validate(FullHttpRequest httpRequest) {
+    private static Optional<String> validate(HttpRequest httpRequest) {
         Throwable cause = httpRequest.decoderResult().cause();
         if (cause != null) {
             return Optional.of("Malformed HTTP/1.1 request: " + cause.getMessage());
@@ -191,18 +200,13 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
                 : Optional.of("An HTTP/1.1 request must have exactly one Host header (RFC 9112, section 3.2).");
     }
 
-    private Request toRequest(FullHttpRequest httpRequest) {
+    private static Map<String, String> headersOf(HttpRequest httpRequest) {
         Map<String, String> headers = new TreeMap<>(String.CASE_INSENSITIVE_ORDER);
         httpRequest
                 .headers()
                 .forEach(header ->
                         headers.merge(header.getKey(), header.getValue(), (first, second) -> first + ", " + second));
-        return new Request(
-                httpRequest.method().name(),
-                httpRequest.uri(),
-                headers,
-                httpRequest.content().toString(StandardCharsets.UTF_8),
-                caller);
+        return headers;
     }
 
     private void dispatch(Request request) {

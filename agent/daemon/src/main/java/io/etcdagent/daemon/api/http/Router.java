@@ -32,6 +32,7 @@ public final class Router {
     public enum Method {
         GET,
         POST,
+        PUT,
         DELETE;
 
         boolean matches(String requestMethod) {
@@ -177,7 +178,9 @@ public final class Router {
             throw ProblemType.UNSUPPORTED_MEDIA_TYPE.toException(route + " requires Content-Type: application/json.");
         }
         if (route.role() == Role.INSPECT) {
-            audit.recordRead(request);
+            audit.recordStream(request, "data read");
+        } else if (route.method() == Method.PUT) {
+            audit.recordStream(request, "upload");
         }
         request.bind(variables);
         Response response = route.endpoint().handle(request);

@@ -21,7 +21,6 @@ import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -204,8 +203,8 @@ final class QuorumRows extends Rows {
         if (steps.isEmpty()) {
             return List.of(Steps.previewRebuild(
                             Place.WHOLE_CLUSTER,
-                            "If no member has usable data, copy a backup to this host. Then",
-                            Optional.of(Path.of("FILE")))
+                            "If no member has usable data, to preview the restore of a snapshot",
+                            Optional.of("FILE"))
                     .optional());
         }
         // The agent there may have started later, and would not mention a rebuild yet.

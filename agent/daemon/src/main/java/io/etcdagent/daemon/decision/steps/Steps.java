@@ -20,7 +20,6 @@ import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
 import java.net.URI;
-import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -105,13 +104,11 @@ public final class Steps {
     }
 
     /** Returns the dry run of a rebuild from a backup, or else from a member's data. No step is the rebuild itself. */
-    public static Step previewRebuild(Place place, String purpose, Optional<Path> backup) {
+    public static Step previewRebuild(Place place, String purpose, Optional<String> backup) {
         return Step.at(
                 place,
                 purpose,
-                new Operate(
-                        OperationRequest.newCluster(backup.map(Path::toString).orElse(null))
-                                .withDryRun(true)));
+                new Operate(OperationRequest.newCluster(backup.orElse(null)).withDryRun(true)));
     }
 
     /**

@@ -311,19 +311,29 @@ public final class DataDirectory {
                 .toList();
     }
 
-    /** Returns the database file that was moved aside when the member left, unless the host has had a member since. */
-    public Optional<Path> findDatabaseAfterLeave() throws IOException {
+    /** Returns whether {@link #moveAside} gives old data such a name. */
+    public static boolean isNameOfOldData(String name) {
+        return OLD_MEMBER.matcher(name).matches();
+    }
+
+    /** Returns the database file of the old data with the given name. */
+    public Path oldDatabase(String name) {
+        return directory.resolve(name).resolve("snap/db");
+    }
+
+    /** Returns the name of the data that was moved aside when the member left, unless the host has had a member since. */
+    public Optional<String> findDataAfterLeave() throws IOException {
         if (!isStartBlockedBy(LEAVE_OWNER)) {
             return Optional.empty();
         }
-        NavigableMap<FileTime, Path> files = new TreeMap<>();
+        NavigableMap<FileTime, String> names = new TreeMap<>();
         for (String name : MemberFiles.listNames(directory, OLD_MEMBER)) {
-            Path file = directory.resolve(name).resolve("snap/db");
+            Path file = oldDatabase(name);
             if (exists(file)) {
-                files.put(SafeFiles.readAttributes(file).lastModifiedTime(), file);
+                names.put(SafeFiles.readAttributes(file).lastModifiedTime(), name);
             }
         }
-        return Optional.ofNullable(files.lastEntry()).map(Map.Entry::getValue);
+        return Optional.ofNullable(names.lastEntry()).map(Map.Entry::getValue);
     }
 
     private static Stream<Path> existingPaths(Path first) {

@@ -36,6 +36,7 @@ import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -589,10 +590,7 @@ public final class Operations implements AutoCloseable {
                 processPendingWork();
             }
             // The planner knows only this host, and would contradict the client that coordinates a rebuild.
-            boolean coordinated = request.kind().isPartOfRebuild()
-                    && request.requestId() != null
-                    && (!request.dryRun() || request.kind() == OperationKind.CHECK_JOIN);
-            result = coordinated ? result : withPlan(result, tracked.view());
+            result = isCoordinated(request) ? result : withPlan(result, tracked.view());
             registry.complete(tracked, affectsDependents(request) ? withDependents(result) : result);
         } finally {
             synchronized (this) {
@@ -602,6 +600,15 @@ public final class Operations implements AutoCloseable {
                 }
             }
         }
+    }
+
+    /** Returns whether the request is a step of a rebuild on several hosts. A restore on one has an ID for its file. */
+    private static boolean isCoordinated(OperationRequest request) {
+        boolean standsAlone = request.kind() == OperationKind.RESTORE && !OperationField.PREPARED.isSetIn(request);
+        return request.kind().isPartOfRebuild()
+                && request.requestId() != null
+                && !standsAlone
+                && (!request.dryRun() || request.kind() == OperationKind.CHECK_JOIN);
     }
 
     /**

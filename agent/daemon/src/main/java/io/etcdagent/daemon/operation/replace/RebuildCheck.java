@@ -42,7 +42,6 @@ import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.Comparator;
@@ -243,7 +242,7 @@ public final class RebuildCheck {
                         : context.source().condition(),
                 contents.orElse(null),
                 context.local().revision().orElse(0),
-                latest.flatMap(RebuildSource::backup).map(Path::toString).orElse(null),
+                latest.flatMap(RebuildSource::backup).orElse(null),
                 latest.map(RebuildSource::revision).orElse(0L),
                 context.source().error().isEmpty() && restoredData.canBumpRevision(),
                 replacement.participant().awaitedRebuild().orElse(null),

@@ -50,6 +50,7 @@ import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceContents;
 import java.io.IOException;
 import java.net.URI;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -90,8 +91,11 @@ public final class RebuildOperation extends ResumableOperation {
     private final OtherClusterDetector otherClusters;
     private final ReplacementServices replacement;
 
-    /** The backup to restore, or empty to use the local member's data. A resumed rebuild reads its manifest instead. */
-    private final Optional<String> backup = Optional.ofNullable(run.request().backup());
+    /**
+     * The name of the backup or the path of the uploaded copy, or empty to use the local member's data. A resumed rebuild
+     * reads its manifest instead.
+     */
+    private final Optional<String> backup;
 
     /** The first corruption found in the source data, or null if there is none or the data has not been checked yet. */
     private @Nullable String corruption;
@@ -105,11 +109,17 @@ public final class RebuildOperation extends ResumableOperation {
         this.restoredData = replacement.restoredData();
         this.otherClusters = replacement.otherClusters();
         this.replacement = replacement;
+        this.backup = replacement
+                .uploads()
+                .locate(run.request())
+                .map(Path::toString)
+                .or(() -> Optional.ofNullable(run.request().backup()));
     }
 
     @Override
     public OperationResult run() throws InterruptedException {
         boolean resumed = run.checkpoint().isCommittedMembershipChange();
+        Uploads.Hold copy = replacement.uploads().hold(run.request());
         try {
             if (run.request().kind() == OperationKind.PREPARE_REBUILD) {
                 return prepareForCommit();
@@ -131,6 +141,8 @@ public final class RebuildOperation extends ResumableOperation {
             return result;
         } catch (UnitException | IOException | OperationStoreException e) {
             return unfinished(FileErrors.describe(e));
+        } finally {
+            copy.release();
         }
     }
 

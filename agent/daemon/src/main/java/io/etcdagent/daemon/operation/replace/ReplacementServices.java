@@ -23,6 +23,7 @@ public record ReplacementServices(
         MemberData memberData,
         StagingEtcd stagingEtcd,
         RestoredData restoredData,
+        Uploads uploads,
         RebuildParticipant participant,
         Credentials credentials,
         DataInspector inspector,

@@ -36,7 +36,6 @@ import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -175,7 +174,7 @@ public final class RestoredData {
      * Describes the data that a rebuild would use now. While etcd is running, its database file may lag by up to 100
      * ms.
      *
-     * @param backup the name or path of a backup, or empty for the member's database file
+     * @param backup the name of a backup or the path of an uploaded copy, or empty for the member's database file
      */
     DataSource source(Optional<String> backup) {
         try {
@@ -194,11 +193,8 @@ public final class RestoredData {
                     members.stream().map(Member::hostName).distinct().toList();
             long index = info.consistentIndex().orElse(0);
             return new DataSource(
-                    file + " (revision " + info.revision() + ", applied index " + index + ", modified "
-                            + SafeFiles.readAttributes(file)
-                                    .lastModifiedTime()
-                                    .toInstant()
-                                    .truncatedTo(ChronoUnit.SECONDS)
+                    (Uploads.isCopy(file) ? "the copied file" : file) + " (revision " + info.revision()
+                            + ", applied index " + index + describeModification(file)
                             + "; members: " + String.join(", ", names)
                             + (info.alarms().isEmpty() ? "" : "; alarms: " + String.join(", ", info.alarms())) + ")",
                     info.revision(),
@@ -209,11 +205,22 @@ public final class RestoredData {
         } catch (IOException | CorruptionException e) {
             return DataSource.unreadable(
                     conditionOf(e),
-                    "Cannot use the source data: " + FileErrors.describe(e) + "."
-                            + (backup.isPresent() && e instanceof FileSystemException
-                                    ? " The file must be readable by etcd's user and outside /tmp, /home and /root."
-                                    : ""));
+                    backup.isPresent() && e instanceof NoSuchFileException
+                            ? describeMissing(backup.get())
+                            : "Cannot use the source data: " + FileErrors.describe(e) + ".");
         }
+    }
+
+    /** Leaves out the time of an uploaded copy, which could be mistaken for that of the snapshot. */
+    private static String describeModification(Path file) throws IOException {
+        Instant modified = SafeFiles.readAttributes(file).lastModifiedTime().toInstant();
+        return Uploads.isCopy(file) ? "" : ", modified " + modified.truncatedTo(ChronoUnit.SECONDS);
+    }
+
+    private String describeMissing(String backup) {
+        return Uploads.isCopy(backupDirectory.resolve(backup))
+                ? "This host has no copy of the file. A copy is deleted when its client disconnects or the agent restarts."
+                : "This host has no backup named " + backup + ".";
     }
 
     private static SourceCondition conditionOf(Exception readError) {
@@ -303,10 +310,9 @@ public final class RestoredData {
     /** Returns the data of a member that has left, which may be the last copy. It is restored like a backup. */
     private Optional<RebuildSource> findDataAfterLeave() {
         try {
-            return data().findDatabaseAfterLeave()
-                    .map(file -> new RebuildSource(
-                            Optional.of(file),
-                            source(Optional.of(file.toString())).revision()))
+            return data().findDataAfterLeave()
+                    .map(name -> new RebuildSource(
+                            Optional.of(name), source(Optional.of(name)).revision()))
                     .filter(source -> source.revision() > 1);
         } catch (IOException e) {
             log.debug("Cannot look for old data: {}", e.toString());
@@ -327,7 +333,7 @@ public final class RestoredData {
             return BackupFiles.list(backupDirectory).stream()
                     .filter(backup -> !backup.corrupt()
                             && source(Optional.of(backup.name())).isReadable())
-                    .map(backup -> new RebuildSource(Optional.of(backup.file()), backup.revision()))
+                    .map(backup -> new RebuildSource(Optional.of(backup.name()), backup.revision()))
                     .findFirst();
         } catch (IOException e) {
             log.debug("Cannot list the backups: {}", e.toString());
@@ -352,7 +358,12 @@ public final class RestoredData {
     }
 
     private Path sourceFile(Optional<String> backup) throws IOException {
-        return backup.isPresent() ? backupDirectory.resolve(backup.get()) : MemberFiles.databaseFile(dataDirectory());
+        if (backup.isEmpty()) {
+            return MemberFiles.databaseFile(dataDirectory());
+        }
+        return DataDirectory.isNameOfOldData(backup.get())
+                ? data().oldDatabase(backup.get())
+                : backupDirectory.resolve(backup.get());
     }
 
     private Optional<String> findBlocker(MvccStore.Info info) throws IOException {

@@ -43,6 +43,7 @@ import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
+import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -196,6 +197,7 @@ public final class TestEngine {
                         memberData,
                         FakeStagingEtcd.UNAVAILABLE,
                         restoredData,
+                        new Uploads(Path.of("/nonexistent"), time),
                         new RebuildParticipant(Optional.empty()),
                         new Credentials(Optional.empty(), Optional.empty(), keys.prefix()),
                         new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),

@@ -132,15 +132,20 @@ class RestoredDataTest {
         assertTrue(corruption.contains("data/member/snap/db"), corruption);
     }
 
-    /** The agent's unit has a private /tmp. */
     @Test
-    void source_backupInTmp_explainsSandbox() {
-        String error = restoredData()
-                .source(Optional.of("/tmp/no-such-backup.db"))
-                .error()
-                .orElseThrow();
+    void source_unknownName_saysSo() {
+        assertEquals(
+                Optional.of("This host has no backup named none.db."),
+                restoredData().source(Optional.of("none.db")).error());
+    }
 
-        assertTrue(error.startsWith("Cannot use the source data: /tmp/no-such-backup.db does not exist."), error);
-        assertTrue(error.contains("outside /tmp"), error);
+    @Test
+    void source_nameOfOldData_readsItsDatabase() throws IOException {
+        write("data/member.removed-1/snap/db", "not a database");
+
+        String error =
+                restoredData().source(Optional.of("member.removed-1")).error().orElseThrow();
+
+        assertTrue(error.contains("data/member.removed-1/snap/db"), error);
     }
 }
