@@ -76,7 +76,9 @@ final class SeveralHostsIT extends CtlFixture {
             String stop = host.client().operations().operations().get(0).id();
             // Any other host would not know the ID, or would ask for --force.
             assertEquals(1, assertErrContains("no longer running", ctl(hostLast, "cancel", stop)));
-            assertEquals(3, assertErrContains("was stopped for maintenance", ctl(hostLast, "unlock", stop, "--reason=test")));
+            assertEquals(
+                    3,
+                    assertErrContains("was stopped for maintenance", ctl(hostLast, "unlock", stop, "--reason=test")));
             assertEquals(5, assertOutContains("is stopped for maintenance", ctl(hosts, "health")));
             assertEquals(0, assertOutContains("was started", ctl(hosts, "start", "--settle=0")));
             agents.awaitIdle();

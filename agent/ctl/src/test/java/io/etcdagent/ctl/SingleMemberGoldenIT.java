@@ -105,6 +105,7 @@ final class SingleMemberGoldenIT {
             cluster.beginTranscript("single-member");
             cluster.run(node, "history");
             cluster.run(node, "defragment --cluster --yes");
+            cluster.run(node, "rolling-restart --yes");
             cluster.run(node, "restart");
             cluster.run(node, "restart --allow-outage --settle 0s --reason 'new certificates'");
             cluster.awaitIdle();

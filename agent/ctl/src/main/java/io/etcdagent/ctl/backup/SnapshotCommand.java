@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.backup;
 
-import java.nio.file.Path;
 import static io.etcdagent.ctl.core.CommandException.usage;
 
 import io.etcdagent.ctl.core.ClusterCommand;
@@ -22,6 +21,7 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.Download;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Objects;

@@ -5,6 +5,7 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.OperationRunner;
+import io.etcdagent.ctl.core.Utf8Input;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.MvccStore;
@@ -46,7 +47,7 @@ public final class RestoreFile {
      * @throws CommandException if it is a file that no agent could restore
      */
     public static String resolve(EtcdAgentCtl ctl, String argument) throws CommandException {
-        Path file = Path.of(argument).toAbsolutePath();
+        Path file = Utf8Input.toPath(argument).toAbsolutePath();
         if (!argument.contains("/") && (!Files.isRegularFile(file) || isListedBackup(ctl, argument))) {
             return argument;
         }

@@ -23,12 +23,14 @@ import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.RolloutKind;
@@ -37,6 +39,7 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.UpgradeView;
+import io.etcdagent.protocol.Step;
 import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
@@ -453,17 +456,22 @@ public final class RolloutPlanner {
 
     /**
      * Returns the stop gates without the options that a rollout rejects. If only an outage is in the way of a
-     * defragmentation, that gate gets the commands that accept it.
+     * defragmentation or a restart, that gate gets the commands that accept it.
      */
     static List<GateView> adaptStopGates(
             List<GateView> gates, RolloutKind kind, ClusterView cluster, Spelling spelling) {
         List<GateView> failed = Gate.failed(gates);
-        boolean needsOutage = kind == RolloutKind.DEFRAGMENT
+        boolean needsOutage = kind != RolloutKind.UPGRADE
                 && failed.size() == 1
                 && failed.get(0).is(GateId.QUORUM_AFTER_STOP)
                 && failed.get(0).retryWith() != null;
-        List<NextStep> steps =
-                spelling.spell(new SpacePlanner(cluster, OptionalLong.empty()).defragment(voter -> true));
+        List<NextStep> steps = spelling.spell(
+                kind == RolloutKind.DEFRAGMENT
+                        ? new SpacePlanner(cluster, OptionalLong.empty()).defragment(voter -> true)
+                        : List.of(Step.here(
+                                "To restart this member alone, which pauses the cluster",
+                                new Operate(OperationRequest.of(OperationKind.RESTART)
+                                        .withAllowOutage(true)))));
         return Rollout.restrictOverrides(gates).stream()
                 .map(gate -> gate.hard() ? gate.withoutRetry() : gate)
                 .map(gate -> needsOutage && !gate.passed() ? gate.withNext(steps) : gate)
