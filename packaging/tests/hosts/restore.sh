@@ -96,9 +96,10 @@ scenario_restore_file_is_damaged() {
     assert create_operator || return 1
     assert save_old_snapshot "$admin_host" /root/whole.db --host ssh://host1 || return 1
     assert on_admin sh -c 'head -c 8192 /root/whole.db >/root/short.db' || return 1
-    restore_is_refused /root/short.db /root/short.db || return 1
+    restore_is_refused 'short.db is not an intact snapshot' /root/short.db || return 1
     assert on_admin sh -c 'head -c -4096 /root/whole.db >/root/cut.db' || return 1
-    restore_is_refused 'file is truncated' /root/cut.db || return 1
+    # Whether the client or the agent notices it depends on what the last page has.
+    restore_is_refused 'Nothing was changed' /root/cut.db || return 1
     assert on_admin sh -c '{ head -c -32 /root/whole.db; head -c 32 /dev/zero; } >/root/changed.db' || return 1
     restore_is_refused 'checksum mismatch' /root/changed.db
 }

@@ -10,6 +10,7 @@ import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.datadir.files.UntrustedLinkException;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
@@ -132,7 +133,7 @@ public final class RestoreFile {
                     cause);
         }
         String reason = cause instanceof AccessDeniedException ? "permission denied" : cause.getMessage();
-        return new CommandException(
-                ExitCode.REFUSED, Notice.of(NOT_COPIED).withDetail("Cannot read " + file + ": " + reason + "."), cause);
+        String detail = cause instanceof UntrustedLinkException ? reason : "Cannot read " + file + ": " + reason;
+        return new CommandException(ExitCode.REFUSED, Notice.of(NOT_COPIED).withDetail(detail + "."), cause);
     }
 }
