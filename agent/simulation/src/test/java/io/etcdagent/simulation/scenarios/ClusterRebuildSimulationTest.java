@@ -526,15 +526,8 @@ class ClusterRebuildSimulationTest {
             Schedule schedule = new Schedule(scheduler);
             schedule.takeBackup(/* asFile= */ true);
             SimulatedHost first = schedule.hosts.get(0);
-            // Each host is examined, each other host is checked, and then the source is prepared.
-            schedule.workstation.afterRequests(2 * schedule.hosts.size(), () -> {
-                schedule.fixture.await(
-                        "the data is being staged",
-                        () -> first.disk()
-                                .find(SimulatedDisk.DATA_DIRECTORY + "/staged-by-etcd-agent")
-                                .isPresent());
-                schedule.workstation.disconnect(first, Duration.ZERO);
-            });
+            // The first change creates the staging directory, before the restore tool has opened the copy.
+            first.disk().runBeforeChange(Area.DATA, 1, () -> schedule.workstation.disconnect(first, Duration.ZERO));
 
             assertEquals(
                     Optional.of(Status.COMPLETE),
