@@ -239,7 +239,7 @@ scenario_remote_dry_run_predicts_rollout() {
     assert on_host host2 sed -i /QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd || return 1
 
     assert append_setting ETCD_CERT_FILE=/etc/ssl/etcd/ssl/renewed.pem host2 || return 1
-    assert rollout_would_pause 'certificate or key' || return 1
+    assert rollout_would_pause 'cert-file' || return 1
     assert on_host host2 sed -i /renewed.pem/d /etc/default/etcd || return 1
 
     assert append_setting ETCD_DATA_DIR=/var/lib/etcd/elsewhere host2 || return 1

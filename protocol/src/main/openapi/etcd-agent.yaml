@@ -511,8 +511,8 @@ paths:
       description: |
         Failed members are retried. When retrying this request after a lost response, set `pausedSince` to avoid
         resuming a later pause caused by a new failure. A rollout with a hook is refused with 409 unless this agent's
-        cluster key authenticates it. Any rollout is refused with 409 if the preflight of a member that is yet to be
-        restarted fails, which can take 20 seconds to find out. Takes no query parameters.
+        cluster key authenticates it. A rolling restart is refused with 409 if the preflight of a member that is yet to
+        be restarted fails, which can take 20 seconds to find out. Takes no query parameters.
       requestBody:
         required: true
         content:

@@ -124,9 +124,8 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
         return Optional.ofNullable(
                 switch (kind) {
                     case SETTINGS_REJECTED, HOST_COMMAND_REJECTED -> "etcd would not start as it is set up";
-                    case INVALID_CERTIFICATE -> "a certificate or key is missing or unusable";
-                    case NO_DATA, NO_DATABASE, VOLUME_NOT_MOUNTED -> "etcd would not find its data";
-                    case WRONG_DATA -> "etcd would start with the wrong data";
+                    case INVALID_CERTIFICATE -> "a certificate would not be accepted";
+                    case NO_DATA, WRONG_DATA, NO_DATABASE, VOLUME_NOT_MOUNTED -> "etcd would not find its data";
                     case VERSION_SKEW -> "the installed etcd does not fit the cluster's version";
                     case PEER_URL_MISMATCH -> "etcd's peer URL would change";
                     default -> null;

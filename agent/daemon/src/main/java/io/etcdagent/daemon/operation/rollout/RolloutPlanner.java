@@ -155,9 +155,12 @@ public final class RolloutPlanner {
         return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
     }
 
-    /** Refuses to resume a rollout that the preflight of a remaining member would pause again. */
+    /**
+     * Refuses to resume a rolling restart that the preflight of a remaining member would pause again. An upgrade is
+     * left to pause, because that gives the steps to reinstall or revert.
+     */
     void checkResume(Rollout resumed) throws RequestRefusedException, CoordinationException {
-        List<GateView> failedGates = resumed.view().kind().operation().beginsRestart()
+        List<GateView> failedGates = resumed.view().kind() == RolloutKind.RESTART
                 ? Gate.failed(survey.ask(resumed.view()).toGates(spelling))
                 : List.of();
         if (!failedGates.isEmpty()) {

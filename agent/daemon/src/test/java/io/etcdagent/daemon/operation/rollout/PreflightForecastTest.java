@@ -22,7 +22,7 @@ class PreflightForecastTest {
     private static final UnitSpelling SPELLING = new UnitSpelling("etcd.service");
     private static final Blocker EXPIRED = new Blocker("INVALID_CERTIFICATE", List.of(), false, true);
     private static final List<String> PAUSES =
-            List.of("Would pause at e1 and e2: a certificate or key is missing or unusable.");
+            List.of("Would pause at e1 and e2: a certificate would not be accepted.");
 
     private static RolloutViewBuilder rollout() {
         return RolloutView.builder("r1", RolloutKind.RESTART, "root", "")
