@@ -72,9 +72,11 @@ final class CertificateCheck {
                                         .map(info -> isValid(info, now))
                                         .toList()))
                         .toList());
-        return cache.get(cacheKey, () -> inspect(settings, now).stream()
-                .map(finding -> finding.concerning(finding.findConcerned(settings)))
-                .toList());
+        return cache.get(
+                cacheKey,
+                () -> inspect(settings, now).stream()
+                        .map(finding -> finding.concerning(finding.findConcerned(settings)))
+                        .toList());
     }
 
     private List<PreflightFinding> inspect(EtcdSettings settings, Instant now) {
