@@ -224,7 +224,7 @@ maintenance: $(native) image-tools
 history: $(native) image-tools
 	$(job) hosts 25 host_tests 900 --etcd 3.5 --suite history
 restore: $(native) image-tools etcd-3.6
-	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite restore
+	$(job) hosts 32 host_tests 450 --etcd 3.5 --suite restore
 restore-1 restore-5: restore-%: $(native) image-tools
 	$(job) hosts 8 host_tests 300 --hosts $* restore_whole_cluster
 runbook: $(native) image-tools etcd-3.5.37 etcd-3.6 promtool rclone

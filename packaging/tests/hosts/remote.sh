@@ -200,6 +200,10 @@ scenario_remote_json_is_one_document() {
     document=$(on_admin etcd-agentctl --host "$sudo_hosts" -o json restart --settle 0 -- echo patched) || fail "$document" || return 1
     assert [ "$(json_value '*sorted(part["host"] + "=" + part["result"]["state"] for part in document["hosts"])' <<<"$document")" = \
         'host1=succeeded host2=succeeded host3=succeeded' ] || return 1
+    assert await_idle_cluster || return 1
+    assert make_leader host1 || return 1
+    document=$(on_admin etcd-agentctl --host "$sudo_hosts" -o json restart --settle 0 -- sh -c 'echo broken; exit 3')
+    assert [ "$(json_value 'document["hosts"][0]["problem"]["detail"]' <<<"$document")" = 'The command failed with exit status 3.' ] || return 1
     document=$(on_host host2 etcd-agentctl -o json restart --settle 0 -- sh -c 'echo broken; exit 3' </dev/null)
     assert [ "$(json_value 'document["problem"]["detail"]' <<<"$document")" = 'The command failed with exit status 3.' ]
 }
@@ -246,7 +250,9 @@ scenario_remote_dry_run_predicts_rollout() {
     assert rollout_would_pause 'its data' || return 1
     assert on_host host2 sed -i /elsewhere/d /etc/default/etcd || return 1
 
-    on_host host2 install -D -m 0644 /dev/stdin "$drop_in" <<<$'[Service]\nExecStart=\nExecStart=/usr/bin/ectd'
+    # systemd notices a new drop-in only in a directory that it has already seen.
+    assert on_host host2 sh -c 'mkdir -p "$1" && systemctl daemon-reload' sh "${drop_in%/*}" || return 1
+    on_host host2 install -m 0644 /dev/stdin "$drop_in" <<<$'[Service]\nExecStart=\nExecStart=/usr/bin/ectd'
     assert rollout_would_pause 'whether a restart is required' --if-required || return 1
     assert on_host host2 systemctl daemon-reload || return 1
     assert rollout_would_pause 'would not start' || return 1

@@ -74,6 +74,7 @@ final class SeveralHostsIT extends CtlFixture {
 
             assertEquals(0, on(host, "stop").exitCode());
             String stop = host.client().operations().operations().get(0).id();
+            assertEquals(6, assertErrContains("127.0.0.1:1", ctl(hosts + ",127.0.0.1:1", "cancel", "0a1b2c3d")));
             // Any other host would not know the ID, or would ask for --force.
             assertEquals(1, assertErrContains("no longer running", ctl(hostLast, "cancel", stop)));
             assertEquals(

@@ -390,11 +390,16 @@ public final class EtcdAgentCtl {
 
     /** Sets what {@code -o json} prints of a host. With a list in {@code --host}, the document names the host. */
     public void setResult(AgentHost host, Record response) {
-        if (hosts != null && hosts.size() > 1) {
+        if (hasList()) {
             json.setResult(host, response);
         } else {
             json.setResult(response);
         }
+    }
+
+    /** Returns whether the command has selected several hosts. */
+    public boolean hasList() {
+        return hosts != null && hosts.size() > 1;
     }
 
     public JsonOutput json() {

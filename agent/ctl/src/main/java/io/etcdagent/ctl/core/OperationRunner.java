@@ -228,9 +228,7 @@ public final class OperationRunner {
     /** Follows a step of a procedure to its final state. Only the output of programs stays on the screen. */
     public OperationView followBriefly(OperationView operation, Duration reconnectTimeout)
             throws AgentException, CommandException, InterruptedException {
-        OperationView result = follow(operation, Level.NOTHING, reconnectTimeout);
-        ctl.setResult(host, result);
-        return result;
+        return follow(operation, Level.NOTHING, reconnectTimeout);
     }
 
     private OperationView follow(OperationView operation, Level level, Duration reconnectTimeout)

@@ -101,7 +101,10 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
             if (!starts) {
                 interruption.setListener(() -> cancel(operation));
             }
-            return runner().followBriefly(operation, EventFollower.RECONNECT_TIMEOUT);
+            OperationView result = runner().followBriefly(operation, EventFollower.RECONNECT_TIMEOUT);
+            // A reboot has no later result.
+            ctl.setResult(host, result);
+            return result;
         } finally {
             interruption.setListener(() -> {});
         }

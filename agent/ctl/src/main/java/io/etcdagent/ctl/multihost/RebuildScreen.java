@@ -320,7 +320,11 @@ public final class RebuildScreen implements Operator {
                 plan.loss());
         Notice notice = Notice.of((request.dryRun() ? "Dry run: the " : "The ") + noun
                 + " can proceed only if you accept the loss." + UNCHANGED);
-        return report(ExitCode.REFUSED, ctl.withRetryStep(notice, List.of(gate)), List.of());
+        Notice refusal = ctl.withRetryStep(notice, List.of(gate));
+        report(ExitCode.REFUSED, refusal, List.of());
+        // The plan has shown the members, but is not a part of the JSON.
+        ctl.json().setFailure(new Failure(ExitCode.REFUSED, refusal, List.of(gate), null));
+        return ExitCode.REFUSED;
     }
 
     private Notice describeUndo(RebuildResult result) {
@@ -360,7 +364,7 @@ public final class RebuildScreen implements Operator {
         if (unchanged && request.backup() != null) {
             // It names the cluster, so that this command too can be repeated safely.
             return notice.withNext(NextStep.forCaller(
-                            "It was restored from this backup. To restore that once more, and lose the writes since",
+                            "It was restored from a backup of this revision. To restore this one anyway, and lose the writes since",
                             ctl.commandLine()
                                     .withoutConsent()
                                     .setOption("--cluster", clusterId)

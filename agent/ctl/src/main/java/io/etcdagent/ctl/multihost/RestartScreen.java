@@ -4,6 +4,7 @@ import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.OperationRunner;
@@ -217,10 +218,22 @@ public final class RestartScreen implements Console {
                 agent.operations().stream()
                         .filter(task::includes)
                         .findFirst()
-                        .ifPresent(operation -> ctl.setResult(agent.host(), operation));
+                        .ifPresent(operation -> setResult(agent.host(), operation));
             } catch (CommandException ignored) {
                 // The exit status says whether the host is done.
             }
+        }
+    }
+
+    /** The start after a failed command succeeds, but the task has not. */
+    private void setResult(AgentHost host, OperationView last) {
+        String failure = last.failure();
+        if (failure == null) {
+            ctl.setResult(host, last);
+        } else if (ctl.hasList()) {
+            ctl.json().setFailure(host, Failure.of(ExitCode.FAILED, Notice.of(failure)));
+        } else {
+            ctl.json().setFailure(Failure.of(ExitCode.FAILED, Notice.of(failure)));
         }
     }
 

@@ -31,7 +31,7 @@ import io.etcdagent.protocol.client.Upload;
 import java.io.IOException;
 import java.net.HttpURLConnection;
 import java.util.ArrayList;
-import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -453,12 +453,21 @@ public final class OperationCommands {
 
         /** Returns the host of a list whose history has the ID, and of several one on which the request still runs. */
         private Optional<AgentHost> findHost(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
-            return Survey.askAll(ctl.hosts(), host -> host.client().history(), new HashMap<>()).entrySet().stream()
-                    .flatMap(history -> history.getValue().requests().stream()
-                            .filter(request -> request.ids().anyMatch(known -> HistoryEntry.matches(known, id)))
-                            .map(request -> Map.entry(history.getKey(), request.endedAt() != null)))
-                    .min(Map.Entry.comparingByValue())
-                    .map(Map.Entry::getKey);
+            Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
+            Optional<AgentHost> owner =
+                    Survey.askAll(ctl.hosts(), host -> host.client().history(), failures).entrySet().stream()
+                            .flatMap(history -> history.getValue().requests().stream()
+                                    .filter(request -> request.ids().anyMatch(known -> HistoryEntry.matches(known, id)))
+                                    .map(request -> Map.entry(history.getKey(), request.endedAt() != null)))
+                            .min(Map.Entry.comparingByValue())
+                            .map(Map.Entry::getKey);
+            if (owner.isEmpty() && !failures.isEmpty()) {
+                throw new CommandException(
+                        ExitCode.UNREACHABLE,
+                        Notice.of(id + " is on none of the hosts that respond. Nothing was canceled.")
+                                .withDetails(Survey.reportSilent(ctl, failures)));
+            }
+            return owner;
         }
 
         /** Cancels the operation with the ID, or else the latest one of the request that the history shows under it. */

@@ -219,8 +219,8 @@ public final class RestoredData {
 
     private String describeMissing(String backup) {
         return Uploads.isCopy(backupDirectory.resolve(backup))
-                ? "This host has no copy of the file. A copy is deleted when its client disconnects or the agent restarts."
-                : "This host has no backup named " + backup + ".";
+                ? "This host has no copy of the file, as after a restart of its agent. Repeat the command to copy it again."
+                : backup + " is neither a backup on this host nor a file of the caller.";
     }
 
     private static SourceCondition conditionOf(Exception readError) {

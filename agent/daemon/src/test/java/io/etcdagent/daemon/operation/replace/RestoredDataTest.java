@@ -135,7 +135,7 @@ class RestoredDataTest {
     @Test
     void source_unknownName_saysSo() {
         assertEquals(
-                Optional.of("This host has no backup named none.db."),
+                Optional.of("none.db is neither a backup on this host nor a file of the caller."),
                 restoredData().source(Optional.of("none.db")).error());
     }
 
