@@ -52,7 +52,7 @@ final class ValuePrinter {
      */
     ExitCode print(KeySource source, boolean isSingle, byte[] name, Absence absence)
             throws AgentException, CommandException {
-        boolean found = isSingle && ctl.isJson()
+        boolean found = (isSingle && ctl.isJson())
                 ? source.read(ctl, line -> setResult(source, line))
                 : source.print(ctl, this::printLine);
         if (!found) {
