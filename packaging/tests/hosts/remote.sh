@@ -112,8 +112,13 @@ scenario_remote_command_survives_signal() {
     for target in alone ''; do
         start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- sh -c "$script"
         send_signal TERM '^running' ${target:+"$target"} || return 1
-        assert await 20 job_has_printed Interrupted || return 1
-        [ -n "$target" ] || assert await 20 is_logged_out || return 1
+        if [ -n "$target" ]; then
+            assert await 20 job_has_printed Interrupted || return 1
+        else
+            # ssh may end before etcd-agentctl has handled its own signal.
+            assert await 20 job_has_printed 'starts etcd by itself' || return 1
+            assert await 20 is_logged_out || return 1
+        fi
         assert on_host host2 touch /run/release || return 1
         wait_for_background
         log "$(grep -vx '[0-9]*' <<<"$output")"

@@ -149,6 +149,8 @@ scenario_restore_file_copy_is_interrupted() {
         assert [ "$signal" = KILL -o "$exit_status" = 130 ] || return 1
         assert is_untouched "$pids" || return 1
     done
+    # A killed client leaves its logins behind, which a later scenario would take for its own.
+    on_admin sh -c 'pkill -x ssh; rm -rf /tmp/ssh[0-9]*'
 
     start_copy /root/huge.db || return 1
     assert on_host host1 systemctl kill -s KILL etcd-agent || return 1
