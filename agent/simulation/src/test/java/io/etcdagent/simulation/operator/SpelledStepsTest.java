@@ -164,7 +164,7 @@ class SpelledStepsTest extends CtlFixture {
         Stream<Action> others = Stream.of(
                 Operate.of(OperationKind.DEFRAGMENT),
                 new Operate(OperationRequest.of(OperationKind.RESTART).withAllowOutage(true)),
-                new Operate(OperationRequest.newCluster("/it's a $file.db").withDryRun(true)),
+                new Operate(OperationRequest.newCluster("it's a $file.db").withDryRun(true)),
                 StartRollout.of(RolloutKind.DEFRAGMENT),
                 new StartRollout(RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true)),
                 StartRollout.upgrade("3.6.1", "install", true),
