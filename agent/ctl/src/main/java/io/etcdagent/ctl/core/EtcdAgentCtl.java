@@ -397,8 +397,16 @@ public final class EtcdAgentCtl {
         }
     }
 
-    /** Returns whether the command has selected several hosts. */
-    public boolean hasList() {
+    /** Sets the failure of a host that {@code -o json} prints, in the place where its result would be. */
+    public void setFailure(AgentHost host, Failure failure) {
+        if (hasList()) {
+            json.setFailure(host, failure);
+        } else {
+            json.setFailure(failure);
+        }
+    }
+
+    private boolean hasList() {
         return hosts != null && hosts.size() > 1;
     }
 

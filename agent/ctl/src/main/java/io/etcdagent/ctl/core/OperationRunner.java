@@ -209,12 +209,6 @@ public final class OperationRunner {
         }
     }
 
-    /** Runs an operation without printing anything. */
-    public OperationView runQuietly(OperationRequest request)
-            throws AgentException, CommandException, InterruptedException {
-        return awaitQuietly(submit(request));
-    }
-
     /** Returns the final state of an operation without printing anything. */
     public OperationView awaitQuietly(OperationView operation)
             throws AgentException, CommandException, InterruptedException {

@@ -230,10 +230,8 @@ public final class RestartScreen implements Console {
         String failure = last.failure();
         if (failure == null) {
             ctl.setResult(host, last);
-        } else if (ctl.hasList()) {
-            ctl.json().setFailure(host, Failure.of(ExitCode.FAILED, Notice.of(failure)));
         } else {
-            ctl.json().setFailure(Failure.of(ExitCode.FAILED, Notice.of(failure)));
+            ctl.setFailure(host, Failure.of(ExitCode.FAILED, Notice.of(failure)));
         }
     }
 

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.protocol.OperationEvent;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
@@ -18,7 +17,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Function;
 
 /** Starts, cancels and streams operations on the local member. */
 public final class OperationsApi implements AgentApi.Operations {
@@ -26,14 +24,9 @@ public final class OperationsApi implements AgentApi.Operations {
     private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(3);
 
     private final Operations operations;
-    private final Function<OperationKind, Optional<String>> restartCheck;
+    private final RestartCheck restartCheck;
 
-    /**
-     * Creates an instance.
-     *
-     * @param restartCheck returns the reason if the agent is restarting and cannot run an operation of that kind yet
-     */
-    public OperationsApi(Operations operations, Function<OperationKind, Optional<String>> restartCheck) {
+    public OperationsApi(Operations operations, RestartCheck restartCheck) {
         this.operations = operations;
         this.restartCheck = restartCheck;
     }
@@ -43,17 +36,11 @@ public final class OperationsApi implements AgentApi.Operations {
             throws ApiException {
         try {
             if (operations.findByKey(key).isEmpty()) {
-                refuseIfRestarting(restartCheck.apply(request.kind()));
+                restartCheck.refuseIfRestarting(request.kind());
             }
             return operations.submit(request, caller.name(), Duration.ZERO, key);
         } catch (RequestRefusedException e) {
             throw toApiException(e);
-        }
-    }
-
-    static void refuseIfRestarting(Optional<String> reason) throws ApiException {
-        if (reason.isPresent()) {
-            throw ProblemType.RESTARTING.toException(reason.get() + " The agent is restarting. Nothing was changed.");
         }
     }
 

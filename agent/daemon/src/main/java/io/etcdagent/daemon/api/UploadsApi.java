@@ -5,17 +5,14 @@ import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.protocol.OperationKind;
 import java.io.InputStream;
-import java.util.Optional;
-import java.util.function.Function;
 
 /** Receives the files that callers restore. */
 public final class UploadsApi implements AgentApi.Uploader {
 
     private final Uploads uploads;
-    private final Function<OperationKind, Optional<String>> restartCheck;
+    private final RestartCheck restartCheck;
 
-    /** Creates an instance. See {@link OperationsApi#OperationsApi} for {@code restartCheck}. */
-    public UploadsApi(Uploads uploads, Function<OperationKind, Optional<String>> restartCheck) {
+    public UploadsApi(Uploads uploads, RestartCheck restartCheck) {
         this.uploads = uploads;
         this.restartCheck = restartCheck;
     }
@@ -23,7 +20,7 @@ public final class UploadsApi implements AgentApi.Uploader {
     @Override
     public Uploads.Hold receive(String requestId, long bytes, InputStream content) throws ApiException {
         // Otherwise the restore would cause that restart, which deletes the copy.
-        OperationsApi.refuseIfRestarting(restartCheck.apply(OperationKind.RESTORE));
+        restartCheck.refuseIfRestarting(OperationKind.RESTORE);
         try {
             return uploads.receive(requestId, bytes, content);
         } catch (RequestRefusedException e) {
