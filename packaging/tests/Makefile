@@ -19,7 +19,7 @@ short_build := build etcd-3.5
 short_cpu := unit-daemon unit simulation
 short_clusters := integration integration-daemon
 
-ci_cpu := shellcheck promtool simulation-ci image-jvm lint image-tools style unit-ci package-jvm
+ci_cpu := shellcheck promtool simulation-ci image-jvm lint image-tools style unit-ci package-jvm links
 ci_clusters := integration-daemon-ci integration-ci quickstart
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_alone := hosts-jvm remote-jvm
@@ -86,6 +86,8 @@ lint:
 	$(job) java 12 maven -ntp -Plint -Denforcer.skip test-compile
 style: shellcheck
 	$(job) all 10 check_style
+links: package-jvm
+	$(job) all 2 check_links
 package-lint: packages
 	$(job) all 15 check_packages
 runner:

@@ -72,6 +72,10 @@ check_alert_coverage() {
     [ -z "$untested" ] || { log "no host scenario expects these alerts with alerts_fire: ${untested//$'\n'/ }" && return 1; }
 }
 
+check_links() {
+    dpkg-deb --extract packaging/target/etcd-agent-jvm_*.deb packaging/target/unpacked && python3 packaging/tests/links.py packaging/target/unpacked
+}
+
 # Only errors fail this job. The compression tags are suppressed, because test packages are built uncompressed.
 check_packages() {
     lintian --allow-root --fail-on error --suppress-tags uses-no-compression-for-control-tarball,uses-no-compression-for-data-tarball \

@@ -5,7 +5,8 @@
 units=$root/systemd/src/main/units
 
 # These files are all installed in one directory.
-documents=(README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md packaging/docs/runbook.md)
+documents=(README.md ARCHITECTURE.md CHANGELOG.md CONTRIBUTING.md SECURITY.md)
+mapfile -t -O "${#documents[@]}" documents < <(cd "$root" && find packaging/docs -name '*.md' | sort)
 
 # create_tree native|jvm: creates the tree for that runtime, and sets $package, $tree and $lib_dir.
 create_tree() {
@@ -92,7 +93,7 @@ install_docs() {
     local document
     mkdir -p "$tree/usr/share/doc/etcd-agent"
     for document in "${documents[@]}"; do
-        print_document "$document" >"$tree/usr/share/doc/etcd-agent/${document##*/}"
+        print_document "$document" >"$tree/usr/share/doc/etcd-agent/$(installed_name "$document")"
     done
     install_file 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
     install_file 0644 "$sources/hooks.d/install-etcd-archive" /usr/share/doc/etcd-agent/examples/install-etcd-archive
@@ -102,6 +103,9 @@ install_docs() {
     install_file 0644 "$sources/examples/RestartIfHealthy.java" /usr/share/doc/etcd-agent/examples/RestartIfHealthy.java
     install_file 0644 "$sources/examples/RollingRestart.java" /usr/share/doc/etcd-agent/examples/RollingRestart.java
 }
+
+# installed_name FILE: the index of the guides cannot keep its name, which is that of the project's README.
+installed_name() { if [ "$1" = packaging/docs/README.md ]; then echo guides.md; else echo "${1##*/}"; fi; }
 
 # print_document FILE: prints a Markdown file with links that work in the package. An image, or a link to a file
 # that is not installed, is replaced with its text. Fails if a link is broken in the source tree.
@@ -118,7 +122,7 @@ print_document() {
         [[ -n $file && $file != *:* ]] || continue
         file=$(realpath -e --relative-to="$root" "$root/$(dirname "$1")/$file") || die "$1 has a broken link: $link"
         if [[ " ${documents[*]} " = *" $file "* ]]; then
-            text=${text//"$link"/"[$label](${file##*/}$anchor)"}
+            text=${text//"$link"/"[$label]($(installed_name "$file")$anchor)"}
         else
             text=${text//"$link"/"$label"}
         fi

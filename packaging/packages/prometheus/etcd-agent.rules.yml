@@ -1,8 +1,8 @@
 # Alerting rules for etcd-agent; see etcd-agent-metrics(7). Load this file with "rule_files" in prometheus.yml. If your
 # scrape job is not named etcd-agent, change the job name in EtcdClusterUnreachable and EtcdAgentDown.
 #
-# The "command" annotation gives the next command to run on the affected node. "runbook_url" refers to the runbook that
-# the package installs. If you publish the runbook on a web server, replace the part before the "#".
+# The "command" annotation gives the next command to run on the affected node. "runbook_url" refers to a guide that
+# the package installs. If you publish the guides on a web server, replace the part before the file name.
 #
 # Every agent reports on every member, so member and cluster metrics are aggregated across agents. Member IDs differ
 # between clusters, so one Prometheus server can scrape several clusters.
@@ -34,7 +34,7 @@ groups:
           summary: "No agent of {{ with $labels.cluster_id }}etcd cluster {{ . }}{{ else }}the job {{ $labels.job }}{{ end }} can be scraped"
           description: "All hosts may be down or cut off from the network, and no other alert can fire for them. If they were retired, remove them from the scrape configuration."
           command: "on each host: systemctl status etcd etcd-agent; etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#quorum-lost"
+          runbook_url: "file:///usr/share/doc/etcd-agent/quorum-lost.md"
 
       - alert: EtcdNoQuorum
         expr: >-
@@ -46,7 +46,7 @@ groups:
           summary: "At least one agent reports that etcd cluster {{ $labels.cluster_id }} has no quorum"
           description: "No voter can serve linearizable reads. Either the cluster cannot accept writes, or the reporting node is partitioned from it."
           command: "etcd-agentctl health; on a node whose etcd is down: etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#quorum-lost"
+          runbook_url: "file:///usr/share/doc/etcd-agent/quorum-lost.md"
 
       - alert: EtcdSplitBrain
         expr: etcd_agent_check_state{check="other-cluster",state="critical"} == 1
@@ -56,7 +56,7 @@ groups:
           summary: "{{ $labels.instance }} and its peers serve two etcd clusters"
           description: "A single member was restored, the cluster was rebuilt twice, or the old quorum returned. Writes to the cluster that is discarded will be lost."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#quorum-lost"
+          runbook_url: "file:///usr/share/doc/etcd-agent/quorum-lost.md"
 
       # The nodes that have a firing alert for a cluster outage.
       - record: etcd_agent:node_in_outage
@@ -72,7 +72,7 @@ groups:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) was rolled back"
           description: "The member may be missing acknowledged writes and may have voted twice. The alert fires until the member is replaced or the rollback is accepted."
           command: "on its node: etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#recover-a-member-after-a-disk-snapshot-restore"
+          runbook_url: "file:///usr/share/doc/etcd-agent/recover.md"
 
       - alert: EtcdMemberDiverged
         expr: max by (member, member_id) (etcd_agent_member_finding{finding="diverged"}) == 1
@@ -81,7 +81,7 @@ groups:
           summary: "The data of etcd member {{ $labels.member }} ({{ $labels.member_id }}) differs from that of the others"
           description: "Clients get different answers, depending on the member that they ask. The alert fires until the member is replaced."
           command: "on its node: etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#a-members-data-differs"
+          runbook_url: "file:///usr/share/doc/etcd-agent/data-differs.md"
 
       - alert: EtcdMemberUnhealthy
         expr: >-
@@ -95,7 +95,7 @@ groups:
           summary: "At least one agent reports etcd member {{ $labels.member }} ({{ $labels.member_id }}) as unhealthy"
           description: "The member or its host is unreachable, or the member cannot serve linearizable reads. It is not under maintenance. The cluster's fault tolerance is reduced."
           command: "etcd-agentctl members; on its node: etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
       - alert: EtcdNodeUnavailable
         expr: >-
@@ -110,7 +110,7 @@ groups:
           summary: "The etcd member on {{ $labels.instance }} is unavailable"
           description: "The member is down, was removed, has the wrong data, cannot serve linearizable reads, or rejects its agent. It was not stopped for maintenance."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
       # The nodes that have a firing alert for a cluster outage or a member failure.
       - record: etcd_agent:node_broken
@@ -129,7 +129,7 @@ groups:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) raised the {{ $labels.alarm }} alarm"
           description: "CORRUPT means that the members' data is inconsistent. The cluster rejects requests until the alarm is cleared."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#recover-a-member-after-a-disk-snapshot-restore"
+          runbook_url: "file:///usr/share/doc/etcd-agent/data-differs.md"
 
       - alert: EtcdMemberSick
         expr: >-
@@ -143,7 +143,7 @@ groups:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the finding {{ $labels.finding }}"
           description: "The member serves, but clients notice the problem, or the member could not rejoin after a restart."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#a-member-is-sick"
+          runbook_url: "file:///usr/share/doc/etcd-agent/sick-member.md"
 
       - alert: EtcdMemberAtRisk
         expr: max by (member, member_id, finding) (etcd_agent_member_finding{finding=~"memory-limit|crashed",impact="warning"}) == 1
@@ -153,7 +153,7 @@ groups:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the warning {{ $labels.finding }}"
           description: "etcd is close to its memory limit, or systemd had to restart it."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#a-member-is-sick"
+          runbook_url: "file:///usr/share/doc/etcd-agent/sick-member.md"
 
       # An alarm is matched through the agents that report it, because it may name no member (ID 0).
       - alert: EtcdClusterDegraded
@@ -171,7 +171,7 @@ groups:
           summary: "etcd cluster {{ $labels.cluster_id }} is degraded"
           description: "The cluster is serving requests, but restarts are blocked until the problem is fixed."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
       - alert: EtcdMemberRaftLag
         expr: >-
@@ -184,7 +184,7 @@ groups:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) is {{ $value }} entries behind"
           description: "The member's disk or CPU cannot keep up, which blocks restarts of other members. At 5000 entries, the member rejects requests."
           command: "etcd-agentctl members; on its node: etcd-agentctl health --detail"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
       - alert: EtcdCheckWarning
         expr: >-
@@ -199,7 +199,7 @@ groups:
           summary: "Check {{ $labels.check }} on {{ $labels.instance }} has crossed its threshold"
           description: "This check has no dedicated alert. The detailed health report shows the finding and the remedy."
           command: "etcd-agentctl health --detail"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
   - name: etcd-agent
     rules:
@@ -214,7 +214,7 @@ groups:
           summary: "etcd-agent {{ $labels.instance }} cannot be scraped"
           description: "The member on this node is unmanaged, although etcd may be healthy. Rollouts wait for this agent."
           command: "systemctl status etcd-agent; journalctl -u etcd-agent -n 50"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
       - alert: EtcdAgentHealthStale
         expr: etcd_agent_health_stale == 1 or etcd_agent_health_age_seconds > 60
@@ -224,7 +224,7 @@ groups:
           summary: "The health report of {{ $labels.instance }} is stale"
           description: "The agent's last health check is too old. Other alerts for this node are unreliable."
           command: "etcd-agentctl health; journalctl -u etcd-agent -n 50"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
       - alert: EtcdAgentMeasurementsStale
         expr: >-
@@ -236,7 +236,7 @@ groups:
           summary: "{{ $labels.instance }} has not checked disks and certificates for {{ $value | humanizeDuration }}"
           description: "The check is stuck, most likely on the file system that holds etcd's data."
           command: "etcd-agentctl health --detail; df /var/lib/etcd; journalctl -u etcd-agent -n 50"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#check-cluster-health"
+          runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
 
       - alert: EtcdOperationIncomplete
         expr: >-
@@ -248,7 +248,7 @@ groups:
           summary: "An operation on {{ $labels.instance }} is incomplete ({{ $labels.state }})"
           description: "cleanup: the disruption record or the rescue timer has not been removed yet. unhealthy: the member has not recovered yet. The agent keeps retrying and rejects other operations."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"
 
       - alert: EtcdRolloutUnsupported
         expr: etcd_agent_rollout_unsupported == 1
@@ -258,7 +258,7 @@ groups:
           summary: "{{ $labels.instance }} cannot read the current rollout"
           description: "The rollout was written by a different agent version and waits until the agent on this node is upgraded."
           command: "etcd-agentctl rollout status; etcd-agentctl members"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"
 
   - name: etcd-space
     rules:
@@ -272,7 +272,7 @@ groups:
           summary: "etcd cluster {{ $labels.cluster_id }} has raised the NOSPACE alarm"
           description: "The cluster rejects writes until the alarm is cleared."
           command: "etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
+          runbook_url: "file:///usr/share/doc/etcd-agent/database-full.md"
 
       - alert: EtcdQuotaUsageCritical
         expr: >-
@@ -286,7 +286,7 @@ groups:
           summary: "A database of etcd cluster {{ $labels.cluster_id }} uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
           command: "etcd-agentctl prefixes"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
+          runbook_url: "file:///usr/share/doc/etcd-agent/database-full.md"
 
       - alert: EtcdQuotaUsageHigh
         expr: >-
@@ -300,7 +300,7 @@ groups:
           summary: "A database of etcd cluster {{ $labels.cluster_id }} uses {{ $value | humanizePercentage }} of its quota"
           description: "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared."
           command: "etcd-agentctl prefixes"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
+          runbook_url: "file:///usr/share/doc/etcd-agent/database-full.md"
 
       - alert: EtcdFragmentationHigh
         expr: >-
@@ -314,7 +314,7 @@ groups:
           summary: "A database of etcd cluster {{ $labels.cluster_id }} is {{ $value | humanizePercentage }} fragmented"
           description: "Free pages count against the quota and are included in every snapshot."
           command: "etcd-agentctl prefixes"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#database-full"
+          runbook_url: "file:///usr/share/doc/etcd-agent/defragment.md"
 
       - alert: EtcdCertificateExpiryImminent
         expr: >-
@@ -325,7 +325,7 @@ groups:
           summary: "A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart."
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
+          runbook_url: "file:///usr/share/doc/etcd-agent/certificates.md"
 
       - alert: EtcdCertificateExpiring
         expr: >-
@@ -337,7 +337,7 @@ groups:
           summary: "A certificate on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}"
           description: "Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart."
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
+          runbook_url: "file:///usr/share/doc/etcd-agent/certificates.md"
 
   - name: etcd-backups
     rules:
@@ -352,7 +352,7 @@ groups:
           summary: "The latest backup of etcd cluster {{ $labels.cluster_id }} is {{ $value | humanize }} backup intervals old"
           description: "If a majority of the disks fail, all writes since that backup are lost."
           command: "etcd-agentctl backup list; journalctl -u etcd-agent -g backup; etcd-agentctl backup now"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#set-up-backups"
+          runbook_url: "file:///usr/share/doc/etcd-agent/backups.md"
 
       - alert: EtcdBackupFailing
         expr: >-
@@ -364,7 +364,7 @@ groups:
           summary: "etcd backups are failing on {{ $labels.instance }}"
           description: "Possible causes: a full disk, a corrupt snapshot, a failing hook in backup.d, or a failed restore rehearsal. Other nodes may still create backups."
           command: "etcd-agentctl backup list"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#set-up-backups"
+          runbook_url: "file:///usr/share/doc/etcd-agent/backups.md"
 
   - name: etcd-operations
     rules:
@@ -377,7 +377,7 @@ groups:
           summary: "A {{ $labels.kind }} operation failed on {{ $labels.instance }}"
           description: "The operation's result shows the next steps."
           command: "etcd-agentctl history; etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"
 
       - alert: EtcdRolloutPaused
         expr: >-
@@ -390,7 +390,7 @@ groups:
           summary: "The rollout of etcd cluster {{ $labels.cluster_id }} is paused"
           description: "A member failed, or an operator paused the rollout. No more members are stopped, and no other rollout can start."
           command: "etcd-agentctl rollout status; then etcd-agentctl rollout resume or abort"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"
 
       - alert: EtcdMaintenanceTooLong
         expr: >-
@@ -400,7 +400,7 @@ groups:
           summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been stopped for maintenance for {{ $value | humanizeDuration }}"
           description: "Until the member is started, the cluster's fault tolerance is reduced and other restarts are blocked."
           command: "etcd-agentctl lock; on its node: etcd-agentctl start"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"
 
       - alert: EtcdDisruptionTooLong
         expr: >-
@@ -411,7 +411,7 @@ groups:
           summary: "A {{ $labels.kind }} of etcd member {{ $labels.member }} ({{ $labels.member_id }}) has been running for {{ $value | humanizeDuration }}"
           description: "The disruption record blocks other restarts. The member's agent may be down, or the member may not have recovered."
           command: "etcd-agentctl lock; on its node: etcd-agentctl health"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"
 
       - alert: EtcdLockHeldTooLong
         expr: >-
@@ -423,7 +423,7 @@ groups:
           summary: "{{ $labels.instance }} has held the restart lock for {{ $value | humanizeDuration }}"
           description: "All other restarts are blocked."
           command: "etcd-agentctl lock; etcd-agentctl history"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"
 
       - alert: EtcdLockWaitTooLong
         expr: >-
@@ -434,4 +434,4 @@ groups:
           summary: "{{ $labels.instance }} has waited for the restart lock for {{ $value | humanizeDuration }}"
           description: "The lock is held by another agent or by etcdctl lock."
           command: "etcd-agentctl lock; to cancel the operation: etcd-agentctl cancel ID"
-          runbook_url: "file:///usr/share/doc/etcd-agent/runbook.md#restart-all-members"
+          runbook_url: "file:///usr/share/doc/etcd-agent/restart.md"

@@ -1,8 +1,8 @@
 # shellcheck shell=bash
-# Host scenarios that run the commands of the installed runbook, and compare their output with its samples. Sourced after
-# scenarios.sh, whose conventions apply. They need etcd 3.5.37, which the runbook upgrades to 3.6.
+# Host scenarios that run the commands of the installed guides, and compare their output with the samples. Sourced after
+# scenarios.sh, whose conventions apply. They need etcd 3.5.37, which a guide upgrades to 3.6.
 #
-# In the runbook, an "sh" block is a script whose first line is "# On HOST", optionally followed by "(exit status N)".
+# In a guide, an "sh" block is a script whose first line is "# On HOST", optionally followed by "(exit status N)".
 # If a "text" block follows, each of its lines must occur in the script's output, in any order.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
@@ -11,7 +11,7 @@ s3_address=10.77.0.1:9000
 scenario_runbook_health_and_data() {
     assert every_section_is_run || return 1
     assert run_runbook 'Check cluster health' && assert write_sample_keys &&
-        assert run_runbook 'Inspect tables and data' || return 1
+        assert run_runbook 'Inspect tables and data' && assert run_runbook 'Inspect a file' || return 1
     expected_down=(host3)
     assert make_leader host1 && assert on_host host3 systemctl stop etcd && assert run_runbook 'A member is down' && assert on_host host3 systemctl start etcd
 }
@@ -54,14 +54,37 @@ scenario_runbook_restart() {
 scenario_runbook_own_command() {
     assert create_admin_host && assert install_ctl_on_admin && assert run_runbook 'Work from one host' &&
         assert run_runbook 'Run your own command between stop and start' && assert await_idle_cluster &&
-        assert run_runbook 'Patch and reboot the hosts' && assert verify_report "${cluster_hosts[@]}"
+        assert verify_report "${cluster_hosts[@]}"
+}
+
+scenario_runbook_patch_day() {
+    local old_boot_ids
+    expected_down=("${cluster_hosts[@]}")
+    assert create_admin_host || return 1
+    assert install_ctl_on_admin || return 1
+    old_boot_ids=$(boot_ids)
+    run_in_background run_runbook 'With one command'
+    assert for_each_host complete_reboot || return 1
+    wait_for_background
+    log "$output"
+    assert [ "$exit_status" = 0 ] || return 1
+    assert boot_ids_changed "$old_boot_ids" || return 1
+
+    old_boot_ids=$(boot_ids)
+    assert run_runbook 'Enable the guard' || return 1
+    assert await_idle_cluster || return 1
+    assert run_runbook 'With your own tools' || return 1
+    assert for_each_host complete_reboot || return 1
+    assert await_idle_cluster || return 1
+    assert boot_ids_changed "$old_boot_ids" || return 1
+    assert for_each_host disable_guard_unit
 }
 
 scenario_runbook_whole_cluster() {
     assert create_admin_host && assert install_ctl_on_admin && assert make_leader host1 && assert destroy_disks host2 host3 &&
         assert await 30 has_no_leader host1 && assert run_runbook 'Rebuild with one command' && assert restore_cluster_state &&
         assert exits_with 0 on_admin etcd-agentctl --host ssh://host1 snapshot /srv/restore.db &&
-        assert run_runbook 'Restore a backup into a running cluster' && assert restore_cluster_state
+        assert run_runbook 'Restore a backup' && assert restore_cluster_state
 }
 
 scenario_runbook_controller() {
@@ -99,7 +122,25 @@ scenario_runbook_database_full() {
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
     expected_down=("${cluster_hosts[@]}")
     assert await 300 exceed_quota && assert run_runbook 'Database full' && assert await_idle_cluster &&
-        assert run_runbook 'Before the database is full'
+        assert run_runbook 'Defragment, now or on a schedule' && assert await_idle_cluster && assert run_runbook 'Raise the quota'
+}
+
+# The guide's window is rarely open, so the scenario then moves it to the present.
+scenario_runbook_scheduled_defragmentation() {
+    local revision
+    expected_down=("${cluster_hosts[@]}")
+    assert run_runbook 'Schedule the defragmentation' || return 1
+    assert await_idle_cluster || return 1
+    for _ in {1..120}; do
+        printf '%1000000s' x | assert etcdctl_with_long_timeout host1 put /filler/large >/dev/null || return 1
+    done
+    revision=$(status_field host1 revision)
+    assert etcdctl_with_long_timeout host1 compact --physical "$revision" >/dev/null || return 1
+    assert for_each_host set_defragment_window "$(date -u -d '-1 hour' +%H:%M)-$(date -u -d '+1 hour' +%H:%M) UTC" || return 1
+    assert await 240 history_mentions host1 'scheduled defragmentation' || return 1
+    assert await 120 has_small_database host1 || return 1
+    assert await_idle_cluster || return 1
+    assert for_each_host set_defragment_window ''
 }
 
 scenario_runbook_certificates() {
@@ -110,7 +151,7 @@ scenario_runbook_certificates() {
     assert install -D -m 0600 -t "$directory/etcd-ca" "$ca_directory"/{ca,ca-key}.pem && assert run_runbook 'Renew certificates and rotate the CA' &&
         assert run_runbook 'Renew the certificates' && assert [ "$(served_certificate host2)" != "$old_certificate" ] && assert verify_report || return 1
 
-    # The test's own clients follow the runbook too. The observer reads their files again after each report.
+    # The test's own clients follow the guide too. The observer reads their files again after each report.
     assert run_runbook 'Step 1 of a CA rotation: trust both CAs' && cat "$directory/new-etcd-ca/ca.pem" >>"$ca_directory/ca.pem" &&
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" || return 1
     assert run_runbook 'Step 2 of a CA rotation: replace the certificates' && assert cp "$directory"/new-etcd-ca/{ca,ca-key}.pem "$ca_directory" &&
@@ -148,7 +189,7 @@ scenario_runbook_backup_and_restore() {
     assert create_admin_host && assert install_ctl_on_admin && assert etcdctl_with_long_timeout host1 put /backed-up kept >/dev/null || return 1
     assert run_runbook 'Set up backups' && assert await 300 has_backup && assert run_runbook 'Copy the backups off the hosts' &&
         assert await 300 backups_were_copied host1 && assert run_runbook 'Check the backups' || return 1
-    assert destroy_disks "${cluster_hosts[@]}" && assert run_runbook 'Rebuild from a backup' && assert run_runbook 'Rejoin the other hosts' &&
+    assert destroy_disks "${cluster_hosts[@]}" && assert run_runbook 'Restore on one host' && assert run_runbook 'Rejoin the other hosts' &&
         assert exits_with 0 etcdctl_with_long_timeout host3 get /backed-up && assert output_contains kept && assert restore_cluster_state
 }
 
@@ -177,7 +218,7 @@ check_unreadable_backup() {
 # The purge drops the settings of the earlier scenarios, so this runs right before the hosts are recreated.
 scenario_runbook_setup_and_uninstall() {
     local name
-    assert run_runbook 'Enable the guard' && assert await_idle_cluster && assert run_runbook 'Checklist for a new host' &&
+    assert run_runbook 'Enable the guard' && assert await_idle_cluster && assert run_runbook 'Install' &&
         assert exits_with 0 ctl host1 backup now && assert await_idle_cluster && assert run_runbook 'Uninstall' || return 1
     for name in "${cluster_hosts[@]}"; do
         assert on_host "$name" systemctl is-active -q etcd &&
@@ -191,7 +232,7 @@ scenario_runbook_setup_and_uninstall() {
 scenario_runbook_upgrade() {
     local name
     assert recreate_hosts && collect_report && assert create_admin_host && assert provide_archives 3.6 || return 1
-    # The runbook starts with only the downloaded archive.
+    # The guide starts with only the downloaded archive.
     for name in "${cluster_hosts[@]}"; do
         assert on_host "$name" sh -c "mv /opt/etcd/* /root && rm $archive_hook /etc/etcd-agent/cluster.key" || return 1
     done
@@ -199,13 +240,17 @@ scenario_runbook_upgrade() {
     assert run_runbook 'Upgrade etcd' && assert all_members_run "$(release 3.6)"
 }
 
-# --- Running the runbook ---------------------------------------------------------------------------
+# --- Running the guides ----------------------------------------------------------------------------
 
-installed_runbook() { printf '%s\n' "$(host_root host1)/usr/share/doc/etcd-agent/runbook.md"; }
+# Prints the installed documents that have scripts.
+installed_guides() { grep -lZx '```sh' "$(host_root host1)"/usr/share/doc/etcd-agent/*.md | xargs -0 cat; }
 
 every_section_is_run() {
     local headings heading
-    headings=$(awk '/^##+ / { sub(/^#+ /, ""); heading = $0 } /^```sh$/ && !seen[heading]++ { print heading }' "$(installed_runbook)")
+    headings=$(installed_guides | awk '
+        /^```/ { in_block = !in_block }
+        !in_block && /^#+ / { sub(/^#+ /, ""); heading = $0 }
+        /^```sh$/ && !seen[heading]++ { print heading }')
     assert test -n "$headings" || return 1
     while read -r heading; do
         grep -qF "run_runbook '$heading'" "$lib_directory"/{runbook,kubeadm}.sh || fail "no scenario runs the section: $heading" || return 1
@@ -216,17 +261,17 @@ every_section_is_run() {
 run_runbook() {
     local directory=$hosts_work/runbook script
     rm -rf "$directory" && mkdir "$directory" || return 1
-    localize_runbook <"$(installed_runbook)" | awk -v heading="$1" -v directory="$directory" '
-        /^```$/ { file = ""; next }
+    installed_guides | localize_runbook | awk -v heading="$1" -v directory="$directory" '
+        /^```/ { in_block = !in_block; file = "" }
         file { print >file }
-        !file && /^##+ / { sub(/^#+ /, ""); selected = ($0 == heading) }
+        !in_block && /^#+ / { sub(/^#+ /, ""); selected = ($0 == heading) }
         selected && /^```sh$/ { file = sprintf("%s/%02d.sh", directory, ++count) }
         selected && /^```text$/ { file = sprintf("%s/%02d.sample", directory, count) }'
-    [ -e "$directory/01.sh" ] || fail "the runbook has no commands under the heading: $1" || return 1
+    [ -e "$directory/01.sh" ] || fail "the guides have no commands under the heading: $1" || return 1
     for script in "$directory"/*.sh; do run_runbook_script "$script" || return 1; done
 }
 
-# Replaces the runbook's example values with those of the test hosts.
+# Replaces the guides' example values with those of the test hosts.
 localize_runbook() {
     sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
         -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g" -e "s|https://s3[.]example[.]org|http://$s3_address|"
@@ -291,6 +336,15 @@ served_certificate() {
 # history_mentions HOST TEXT
 history_mentions() { [[ $(ctl "$1" history) = *"$2"* ]] || { sleep 1; return 1; }; }
 
+disable_guard_unit() { on_host "$1" systemctl disable -q --now etcd-agent-guard; }
+
+# set_defragment_window WINDOW HOST: an empty window turns the schedule off.
+set_defragment_window() {
+    on_host "$2" sed -i "s/^\(ETCD_AGENT_DEFRAGMENT_WINDOW\)=.*/\1=\"$1\"/" /etc/default/etcd-agent && control_agent_unit restart "$2"
+}
+
+has_small_database() { [ "$(status_field "$1" dbSize)" -lt $((50 << 20)) ] || { sleep 1; return 1; }; }
+
 # control_agent_unit VERB HOST
 control_agent_unit() { on_host "$2" systemctl "$1" etcd-agent; }
 
@@ -298,7 +352,7 @@ install_prometheus_on_admin() {
     install -t "$(host_root "$admin_host")/usr/local/bin" "$(promtool_directory)"/{prometheus,promtool} && on_admin useradd --system prometheus
 }
 
-# Runs Prometheus with the configuration that the runbook has written, and with a short interval.
+# Runs Prometheus with the configuration that the guide has written, and with a short interval.
 start_prometheus_on_admin() {
     echo 'global: { scrape_interval: 2s }' >>"$(host_root "$admin_host")/etc/prometheus/etcd-agent.yml" &&
         on_admin systemd-run -q --unit prometheus --uid prometheus /usr/local/bin/prometheus --config.file=/etc/prometheus/etcd-agent.yml \

@@ -498,7 +498,7 @@ tests:
               summary: 'A certificate on n1 expires in 2d 0h 0m 0s'
               description: 'Members and clients cannot connect once it expires. etcd and the agent reload renewed certificates, but a new CA requires a rolling restart.'
               command: 'etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE'
-              runbook_url: 'file:///usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca'
+              runbook_url: 'file:///usr/share/doc/etcd-agent/certificates.md'
       - alertname: EtcdQuotaUsageCritical
         eval_time: 30m
         exp_alerts:
@@ -507,4 +507,4 @@ tests:
               summary: 'A database of etcd cluster c1 uses 96% of its quota'
               description: 'At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until the alarm is cleared.'
               command: 'etcd-agentctl prefixes'
-              runbook_url: 'file:///usr/share/doc/etcd-agent/runbook.md#database-full'
+              runbook_url: 'file:///usr/share/doc/etcd-agent/database-full.md'

@@ -114,7 +114,7 @@ final class HealthScreenTest extends CtlFixture {
             strings = {
                 "setfacl -m u:etcd:x /etc/ssl/etcd",
                 "chgrp etcd /etc/ssl/etcd/ssl/member-1-key.pem && chmod g+r /etc/ssl/etcd/ssl/member-1-key.pem",
-                "/usr/share/doc/etcd-agent/runbook.md#renew-certificates-and-rotate-the-ca"
+                "/usr/share/doc/etcd-agent/certificates.md"
             })
     void health_textEndsWithCommandOrLink_doesNotBreakIt(String end) throws IOException {
         String text = "Cannot read a file: permission denied. Use: " + end;

@@ -16,7 +16,6 @@ import java.util.Collection;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
@@ -44,12 +43,6 @@ class PrometheusFilesIT {
 
     /** The rule tests take about 10 seconds of CPU time. */
     private static final Duration PROMTOOL_TIMEOUT = Duration.ofMinutes(4);
-
-    private static final Path RUNBOOK = Path.of("docs/runbook.md");
-    private static final String RUNBOOK_URL = "file:///usr/share/doc/etcd-agent/runbook.md#";
-
-    /** Matches a section heading. A line with a single "#" is the title, or a comment in a code block. */
-    private static final Pattern RUNBOOK_HEADING = Pattern.compile("^#{2,} (.+)$", Pattern.MULTILINE);
 
     private static final Pattern RECORDED_METRIC = Pattern.compile("\\w+:\\w+");
     private static final Pattern ALERT_NAME = Pattern.compile("Etcd\\w+");
@@ -83,19 +76,6 @@ class PrometheusFilesIT {
     @Test
     void rules_passPromtoolTests() throws Exception {
         promtool("test", "rules", RULE_TESTS.toString());
-    }
-
-    @Test
-    void alerts_linkToRunbookSection() throws Exception {
-        List<String> urls = RUNBOOK_HEADING
-                .matcher(Files.readString(RUNBOOK))
-                .results()
-                .map(heading -> RUNBOOK_URL + anchor(heading.group(1)))
-                .toList();
-        for (Map<String, Object> alert : alerts()) {
-            String url = String.valueOf(asMap(alert.get("annotations")).get("runbook_url"));
-            assertTrue(urls.contains(url), alert.get("alert") + " links to " + url);
-        }
     }
 
     @Test
@@ -201,11 +181,6 @@ class PrometheusFilesIT {
             }
         }
         assertTrue(occupiedCells.size() > 1000);
-    }
-
-    /** Returns the anchor that Markdown renderers generate for a heading. */
-    private static String anchor(String heading) {
-        return heading.toLowerCase(Locale.ROOT).replaceAll("[^a-z0-9 -]", "").replace(' ', '-');
     }
 
     /** Returns the labels of every exported series name, including the series of histograms. */

@@ -19,7 +19,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
-import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
@@ -78,7 +78,7 @@ public final class GateCheck {
             return Optional.of(
                     e.kind() == UnitException.Kind.UNMANAGED
                             ? GateView.fail(
-                                    GateId.UNIT_STATE, e.getMessage() + ".", NextStep.manual("See " + Runbook.KUBEADM))
+                                    GateId.UNIT_STATE, e.getMessage() + ".", NextStep.manual("See " + Guides.KUBEADM))
                             : GateView.fail(
                                     GateId.UNIT_STATE,
                                     "The agent cannot stop or start etcd: " + e.getMessage() + ".",

@@ -21,8 +21,8 @@ import java.util.Optional;
 
 /**
  * Spells steps for kubeadm's static pod, which the agent neither stops nor starts. The commands need neither crictl nor
- * the API server. A step that has no single equivalent, such as a replacement or its dry run, becomes a link to the
- * runbook.
+ * the API server. A step that has no single equivalent, such as a replacement or its dry run, becomes a link to a
+ * guide.
  *
  * @param host the name of this host, as {@code uname -n} prints it
  */
@@ -51,7 +51,7 @@ public record KubeadmSpelling(String host) implements Spelling {
         return new Shell("[ $(uname -n) = " + ShellWords.quote(host) + " ]");
     }
 
-    /** Returns the section of the runbook that takes the place of a step, or empty if the step has a command. */
+    /** Returns the guide that takes the place of a step, or empty if the step has a command. */
     public static Optional<String> findGuide(Step step) {
         // The earlier actions only prepare the last one.
         return step.actions().stream()
@@ -62,19 +62,19 @@ public record KubeadmSpelling(String host) implements Spelling {
     private static Optional<String> findGuide(Action action, Place place) {
         if (action instanceof Operate operate) {
             return switch (operate.request().kind()) {
-                case RECOVER, JOIN, LEAVE -> Optional.of(Runbook.KUBEADM_REPLACEMENT);
+                case RECOVER, JOIN, LEAVE -> Optional.of(Guides.KUBEADM_REPLACEMENT);
                 case REBUILD, RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
-                    Optional.of(Runbook.KUBEADM_RESTORE);
+                    Optional.of(Guides.KUBEADM_RESTORE);
                 case START, STOP, STOP_FOR_COMMAND, STOP_FOR_REBOOT, RESTART, GUARD, REBOOT_LOCK ->
                     operate.request().dryRun() || place.equals(Place.HOST_LIST)
-                            ? Optional.of(Runbook.KUBEADM)
+                            ? Optional.of(Guides.KUBEADM)
                             : Optional.empty();
                 case DEFRAGMENT, CLEAR_ALARM, REMOVE -> Optional.empty();
             };
         }
         boolean restartsMembers =
                 action instanceof StartRollout rollout && rollout.request().kind() != RolloutKind.DEFRAGMENT;
-        return restartsMembers || action == Control.DISABLE ? Optional.of(Runbook.KUBEADM) : Optional.empty();
+        return restartsMembers || action == Control.DISABLE ? Optional.of(Guides.KUBEADM) : Optional.empty();
     }
 
     @Override

@@ -14,7 +14,7 @@ import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Rejection;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.Thresholds;
-import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Call;
@@ -214,7 +214,7 @@ public final class FindingSteps {
     /** Advises a snapshot of each member and no replacement, because any of them may have the only complete data. */
     private List<Step> saveAndCompare() {
         Step compare = Step.manual(
-                "Replace no member. Start any that is down, then compare their data; see " + Runbook.DIVERGENCE);
+                "Replace no member. Start any that is down, then compare their data; see " + Guides.DIVERGENCE);
         Stream<Step> snapshots = finding.suspects(cluster).stream()
                 .sorted(Comparator.comparing(id -> names(List.of(id))))
                 .map(id -> Step.here(

@@ -10,8 +10,8 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Liveness;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
-import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Shell;
@@ -29,7 +29,7 @@ import java.util.stream.Stream;
 final class FirstStartRows extends Rows {
 
     private static final Step IF_NOT_NEW = Step.manual(
-                    "If the cluster has run before or was restored, keep etcd stopped, and see " + Runbook.FIRST_START)
+                    "If the cluster has run before or was restored, keep etcd stopped, and see " + Guides.FIRST_START)
             .asSequel();
 
     FirstStartRows(Assessment state, GatePreview gates) {

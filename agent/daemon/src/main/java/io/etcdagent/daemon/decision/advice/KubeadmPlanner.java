@@ -11,8 +11,8 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
-import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Etcdctl;
 import io.etcdagent.protocol.Action.Operate;
@@ -179,9 +179,9 @@ final class KubeadmPlanner {
                         + ShellWords.quote(config.settings().name().value()) + " --apiserver-advertise-address "
                         + ShellWords.quote(UrlHost.of(config.peerUrls().get(0)).replaceAll("[\\[\\]]", "")))));
         steps.subList(1, steps.size()).replaceAll(part -> step.condition() == null ? part : part.asSequel());
-        steps.add(Step.manual("Before Kubernetes 1.33, or if that fails, see " + Runbook.KUBEADM_REPLACEMENT)
+        steps.add(Step.manual("Before Kubernetes 1.33, or if that fails, see " + Guides.KUBEADM_REPLACEMENT)
                 .asSequel());
-        linkedGuides.add(Runbook.KUBEADM_REPLACEMENT);
+        linkedGuides.add(Guides.KUBEADM_REPLACEMENT);
         return steps;
     }
 

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.etcd.settings.PodManifest.UnusualManifestException;
 import io.etcdagent.daemon.host.kubelet.EtcdProcesses;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Guides;
 import java.io.IOException;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -24,7 +24,7 @@ final class PodDiscovery {
 
     private static final String MANUAL_SETTINGS =
             "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CACERT, ETCD_AGENT_CERT and ETCD_AGENT_KEY in /etc/default/etcd-agent, and restart etcd-agent. See "
-                    + Runbook.KUBEADM;
+                    + Guides.KUBEADM;
 
     private final Path file;
     private final Path lastGood;

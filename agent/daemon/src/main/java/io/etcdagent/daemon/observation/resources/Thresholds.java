@@ -13,8 +13,8 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.UncompactedPeriod;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
-import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action.Operate;
@@ -59,10 +59,10 @@ public record Thresholds(
         Spelling spelling) {
 
     /**
-     * The pointer to the runbook for replacing a CA. etcd reloads certificates and keys on every handshake, but CA
+     * The pointer to the guide for replacing a CA. etcd reloads certificates and keys on every handshake, but CA
      * files only at startup (etcd issue 11555).
      */
-    public static final String CA_ROTATION_GUIDE = "To replace a CA, see " + Runbook.CERTIFICATES;
+    public static final String CA_ROTATION_GUIDE = "To replace a CA, see " + Guides.CERTIFICATES;
 
     /** The age beyond which a measurement is stale: three times the measurement interval. */
     private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);

@@ -16,7 +16,7 @@ import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.state.ReplacementPlan;
-import io.etcdagent.daemon.spelling.Runbook;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -76,7 +76,7 @@ public final class RemoveOperation extends MembershipOperation {
         Notice notice = Notice.of(label + " was removed from the cluster.")
                 .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member));
         notice = localEtcd.spelling().supervisor() == Supervisor.KUBELET
-                ? notice.withNext(NextStep.manual("To add a member with kubeadm, see " + Runbook.KUBEADM)
+                ? notice.withNext(NextStep.manual("To add a member with kubeadm, see " + Guides.KUBEADM)
                         .optional())
                 : notice.withNext(spell(Steps.join(remainingCluster.get().servingVoters())
                                 .optional()

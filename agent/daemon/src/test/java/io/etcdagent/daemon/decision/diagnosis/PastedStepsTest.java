@@ -10,8 +10,8 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
-import io.etcdagent.daemon.spelling.Runbook;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Step;
@@ -91,9 +91,9 @@ final class PastedStepsTest {
                 .orElseThrow(() -> new AssertionError(fixture.steps()));
     }
 
-    private static String findRunbookBlock(String text) throws IOException {
+    private static String findBlockInGuide(String text) throws IOException {
         return Pattern.compile("(?s)```sh\n(# On etcd-3\n.*?)```")
-                .matcher(Files.readString(Path.of("../../packaging/docs/runbook.md")))
+                .matcher(Files.readString(Path.of("../../packaging/docs/kubeadm-replace.md")))
                 .results()
                 .map(block -> block.group(1).replace("etcd-3", "host1"))
                 .filter(block -> block.contains(text))
@@ -127,7 +127,7 @@ final class PastedStepsTest {
                 ClusterFixture.of(3).version(2, "3.6.1").cluster(), Optional.empty());
 
         assertEquals(
-                "To bring all members to one version, follow " + Runbook.KUBEADM,
+                "To bring all members to one version, follow " + Guides.KUBEADM,
                 NextStep.join(new KubeadmSpelling("host1").spell(steps)));
     }
 
@@ -168,12 +168,12 @@ final class PastedStepsTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void replace_onWrongHostOrRepeated_keepsOldFilesAndNewMember(boolean fromRunbook) throws IOException {
+    void replace_onWrongHostOrRepeated_keepsOldFilesAndNewMember(boolean fromGuide) throws IOException {
         EvidenceFixture wiped = EvidenceFixture.crashLooping(3, 1)
                 .disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY))
                 .staticPod(POD);
-        String moveAside = fromRunbook ? findRunbookBlock("yaml.removed") : findCommand(wiped, "yaml.removed");
-        String join = fromRunbook ? findRunbookBlock("kubeadm join") : findCommand(wiped, "kubeadm join");
+        String moveAside = fromGuide ? findBlockInGuide("yaml.removed") : findCommand(wiped, "yaml.removed");
+        String join = fromGuide ? findBlockInGuide("kubeadm join") : findCommand(wiped, "kubeadm join");
         assertDoesNothing("host2", moveAside);
         assertDoesNothing("host2", join);
 
