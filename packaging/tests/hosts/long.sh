@@ -195,7 +195,8 @@ scenario_data_directory_replaced() {
         assert on_host host2 sh -c 'cd /var/lib && cp -a etcd etcd.copy && rm -rf etcd && mv etcd.copy etcd' &&
         assert on_host host2 systemctl start etcd && assert await_idle_cluster || return 1
     # The recovery must be refused because the member is alive, not because of the directory.
-    assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'FAIL member-dead' && assert output_contains 'ok   data-directory' &&
+    assert exits_with 3 ctl host2 recover --dry-run && assert output_contains 'FAIL member-dead' && assert exits_with 3 ctl host2 recover --dry-run -o json &&
+        assert grep -qF '"passed": true' <(grep -A 2 -F '"name": "data-directory"' <<<"$output") &&
         assert [ "$(main_pid host2 etcd-agent)" = "$old_pid" ]
 }
 
@@ -311,6 +312,7 @@ scenario_rollout_waits_for_maintenance_window() {
     window=$(on_host host1 sh -c 'date -d "+2 hours" +%H:%M; date -d "+3 hours" +%H:%M' | paste -sd-)
     assert exits_with 0 ctl host1 rolling-restart -y --detach --window "$window" --reason 'maintenance window test' &&
         assert await 60 rollout_waits_for_window host1 && assert exits_with 0 ctl host1 rollout && assert output_contains 'which opens at' &&
+        assert exits_with 0 ctl host2 health && assert output_contains "only in the window $window" &&
         assert exits_with 0 ctl host1 rollout pause && alerts_fire EtcdRolloutPaused &&
         assert exits_with 0 ctl host1 rollout abort
 }

@@ -3,6 +3,7 @@ package io.etcdagent.ctl.core;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -40,7 +41,7 @@ public final class NoticeLayout {
         return format(notice, color, formatFailedGates(gates), gates);
     }
 
-    /** Formats a notice with both passed and failed gates, as for a dry run. */
+    /** Formats a notice with both passed and failed gates. */
     public static List<String> formatWithAllGates(Notice notice, Color color, List<GateView> gates) {
         return format(notice, color, formatAllGates(gates), gates);
     }
@@ -83,6 +84,20 @@ public final class NoticeLayout {
             }
         }
         return indent(table.lines());
+    }
+
+    /**
+     * Returns the gates that a dry run shows: those that have not simply passed, and those that say what would become of
+     * the data. The others would push the plan off the screen.
+     */
+    public static List<GateView> selectNotable(List<GateView> gates) {
+        return gates.stream()
+                .filter(gate -> !gate.passed()
+                        || gate.overridden()
+                        || gate.wasSkipped()
+                        || gate.is(GateId.DATA_SOURCE)
+                        || gate.is(GateId.LOSS_ACCEPTED))
+                .toList();
     }
 
     private static String formatStatus(GateView gate) {

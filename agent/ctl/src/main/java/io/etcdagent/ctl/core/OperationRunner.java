@@ -149,7 +149,7 @@ public final class OperationRunner {
         printResult(operation, false, false);
     }
 
-    private void printResult(OperationView operation, boolean withAllGates, boolean prompting) {
+    private void printResult(OperationView operation, boolean dryRun, boolean prompting) {
         ctl.setResult(host, operation);
         Notice notice = ctl.steps(host).apply(toNotice(operation));
         List<GateView> gates = ctl.steps(host).applyToGates(operation.gates());
@@ -167,8 +167,8 @@ public final class OperationRunner {
         }
         Color color = color(operation.state());
         terminal.print(
-                withAllGates
-                        ? NoticeLayout.formatWithAllGates(notice, color, gates)
+                dryRun
+                        ? NoticeLayout.formatWithAllGates(notice, color, NoticeLayout.selectNotable(gates))
                         : NoticeLayout.format(notice, color, gates));
     }
 

@@ -45,18 +45,15 @@ public final class RolloutFormatter {
     private RolloutFormatter() {}
 
     /** Formats a rollout or a plan in full. */
-    static List<String> format(RolloutView rollout, Instant now, boolean withPassedGates, RemoteSteps remote) {
+    static List<String> format(RolloutView rollout, Instant now, boolean withGateStatus, RemoteSteps remote) {
         List<String> lines = new ArrayList<>(formatSummary(rollout));
         if (rollout.state() != RolloutState.PLANNED) {
             lines.add("  " + formatRequest(rollout));
         }
         lines.addAll(formatUpgrade(rollout));
         lines.addAll(formatMembers(rollout, now, /* brief= */ false));
-        // Beside a failure, the gates that pass would push the outcome off the screen.
-        List<GateView> failed =
-                rollout.gates().stream().filter(gate -> !gate.passed()).toList();
-        List<String> gates = withPassedGates
-                ? NoticeLayout.formatAllGates(failed.isEmpty() ? rollout.gates() : failed)
+        List<String> gates = withGateStatus
+                ? NoticeLayout.formatAllGates(NoticeLayout.selectNotable(rollout.gates()))
                 : NoticeLayout.formatFailedGates(rollout.gates());
         if (!gates.isEmpty()) {
             lines.add("Gates (each member checks them again before it is stopped):");

@@ -184,7 +184,9 @@ final class HealthScreen {
             return List.of();
         }
         if (rollout != null && rollout.state() == RolloutState.RUNNING) {
-            return wrap("In progress: ", rollout.describeProgress() + ".");
+            return wrap(
+                    "In progress: ",
+                    rollout.describeProgress() + prefixed(", only in the window ", rollout.window()) + ".");
         }
         return operation == null
                 ? List.of()

@@ -224,7 +224,10 @@ public final class MemberLifecycle {
             return holdDown(run, start.unsafeStart().get(), priorFailures);
         }
         String label = run.node().label();
-        String action = run.request().kind() == OperationKind.START ? "started" : "restarted";
+        String action = "restarted";
+        if (run.request().kind() == OperationKind.START) {
+            action = start.hasAttemptedStart() ? "started" : "already running";
+        }
         if (!failedGates.isEmpty() && !StartGates.isMismatch(failedGates)) {
             Assessment assessment = diagnose(run);
             boolean down = assessment.process() == ProcessState.DOWN || assessment.process() == ProcessState.CRASH_LOOP;

@@ -320,7 +320,8 @@ public final class StopGates {
         MemberId leaderId = leaders.values().iterator().next();
         if (leaders.values().stream().allMatch(MemberId::isNone)) {
             String members = join(leaders.keySet(), Member::label);
-            return fail(members + (leaders.size() == 1 ? " has" : " have") + " no leader.", AWAIT_ELECTION);
+            return fail(members + (leaders.size() == 1 ? " has" : " have") + " no leader.", AWAIT_ELECTION)
+                    .withCause(unreachableCause);
         }
         if (leaderId.isNone() || !Set.of(leaderId).containsAll(leaders.values())) {
             String reports = join(

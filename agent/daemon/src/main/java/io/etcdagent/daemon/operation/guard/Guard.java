@@ -417,7 +417,7 @@ public final class Guard {
             return check(
                     CheckState.WARNING,
                     notice.summary() + " " + describeCause(notice),
-                    NextStep.here("Fix the cause, then repeat the command. For details", Show.GATES));
+                    NextStep.here("Repeat the restart once the cause is gone. To check", Show.GATES));
         }
         if (localEtcd.spelling().supervisor() == Supervisor.KUBELET) {
             return check(CheckState.OK, "There is no guard for a static pod.");
