@@ -13,7 +13,7 @@ Builds the packages and runs these benchmarks with their default options. Each h
   inspect.sh     time and memory to list a million keys through the agent, compared with etcdctl
   control.sh     health request latency over the Unix socket and over TLS, compared with etcdctl
 As root on Debian, also runs these on three hosts with a real systemd:
-  rollout.sh     rollout duration and write stalls, compared with a loop of systemctl and etcdctl; recovery duration
+  comparison.sh  what clients feel of a rolling restart, patch day and a backup, compared with Ansible and etcdctl
   guard.sh       the guard's delay of jobs that need no lock, compared with a restart without the guard
   footprint.sh   memory, CPU, time to READY, and package size
   large.sh       backups, recoveries and checks of a 1 GiB database, compared with etcdctl and openssl
@@ -31,7 +31,7 @@ bash "$root/packaging/package.sh" native deb
 bash "$here/inspect.sh"
 bash "$here/control.sh"
 if can_create_hosts; then
-    bash "$here/rollout.sh"
+    bash "$here/comparison.sh"
     bash "$here/guard.sh"
     bash "$here/footprint.sh"
     bash "$here/large.sh"

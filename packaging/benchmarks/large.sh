@@ -40,39 +40,6 @@ recovery with it too.
 END
 }
 
-# The host whose member is backed up and recovered, and its directories that are on the disk.
-subject=host3
-disk_directories=(/var/lib/etcd /var/lib/etcd-agent /srv)
-snapshot_file=/srv/snapshot.db
-
-mount_disk() {
-    local directory target
-    for directory in "${disk_directories[@]}"; do
-        target=$(host_root "$subject")$directory
-        mkdir -p "$target" "$disk$directory" && cp -aT "$target" "$disk$directory" &&
-            mount --bind "$disk$directory" "$target" || return 1
-    done
-}
-
-# restore_database HOST: creates the member's data directory from the generated database.
-restore_database() {
-    local host_root
-    host_root=$(host_root "$1")
-    echo "ETCD_QUOTA_BACKEND_BYTES=$((8 << 30))" >>"$host_root/etc/default/etcd"
-    "$(etcd_directory 3.4)/etcdctl" snapshot restore "$disk/generated.db" --skip-hash-check --name "$1" \
-        --initial-cluster "$(member_settings "$1" | sed -n 's/^ETCD_INITIAL_CLUSTER=//p')" \
-        --initial-advertise-peer-urls "https://$(host_address "$1"):2380" \
-        --data-dir "$host_root$(data_directory)" >"$hosts_work/restore.out" 2>&1 || { cat "$hosts_work/restore.out" >&2; return 1; }
-    chroot "$host_root" chown -R etcd: "$(data_directory)"
-}
-
-create_large_database() {
-    log "Creating a database of $mib MiB"
-    # A tmpfs gets half of the memory by default, but this one holds two databases and a backup.
-    mount -o remount,size=80% "$hosts_work" && mount_disk && python3 "$here/write-database.py" "$disk/generated.db" "$mib" && for_each_host restore_database &&
-        rm "$disk/generated.db"
-}
-
 # with_cluster HOSTS PREPARE RUN: creates the hosts, calls PREPARE before they boot, and calls RUN once the agents are running.
 with_cluster() (
     setup_environment 3.4
@@ -83,14 +50,6 @@ with_cluster() (
     stat -c %s "$agent_package" | awk '{ printf "%.1f\n", $1 / 1e6 }' >"$results/results-package"
 )
 
-teardown() {
-    local directory
-    [ -z "${profiler_pid:-}" ] || kill "$profiler_pid" 2>/dev/null
-    [ -z "${writer_pid:-}" ] || kill "$writer_pid" 2>/dev/null
-    for directory in "${disk_directories[@]}"; do umount -l "$(host_root "$subject")$directory" 2>/dev/null; done
-    hosts_teardown
-}
-
 # Waits for an idle cluster in which the subject is a follower. Sets $donor to the other follower.
 prepare_cluster() {
     await_idle_cluster || die "the cluster is not ready"
@@ -100,16 +59,7 @@ prepare_cluster() {
     sync --file-system "$disk"
 }
 
-# host_etcdctl HOST TARGET ARGUMENTS…: runs etcdctl on the host, against the member on the target host.
-host_etcdctl() {
-    local ssl=/etc/ssl/etcd/ssl
-    on_host "$1" env ETCDCTL_API=3 etcdctl --endpoints "$(client_url "$2")" --cacert "$ssl/ca.pem" \
-        --cert "$ssl/member-$1.pem" --key "$ssl/member-$1-key.pem" "${@:3}"
-}
-
-variant_backup() { ctl "$subject" backup now; }
 variant_baseline() { variant_backup; }
-variant_save() { host_etcdctl "$subject" "$subject" snapshot save "$snapshot_file"; }
 variant_check() { ctl "$subject" db check --file "$snapshot_file"; }
 variant_sha256() { on_host "$subject" openssl sha256 "$snapshot_file"; }
 variant_prefixes() { ctl "$subject" prefixes && ! grep -q 'not measured' "$hosts_work/variant.out"; }
@@ -219,7 +169,11 @@ switch_package() {
     install_agent "$subject" || die "cannot install $1"
 }
 
-delete_snapshots() { on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete; }
+# delete_old_data HOST: deletes the data and the snapshot that a recovery has kept, which would fill the host's disk.
+delete_old_data() {
+    # shellcheck disable=SC2016 # expanded on the test host
+    on_host "$1" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
+}
 
 measure_recovery() {
     if [ "$1" = baseline_recover ]; then switch_package "$baseline_package"; fi
@@ -233,15 +187,6 @@ measure_recovery() {
     delete_old_data "$subject"
     delete_snapshots
     if [ "$1" = baseline_recover ]; then switch_package "$agent_package"; fi
-}
-
-# alternate MEASURE VARIANT…: measures all variants in each round, and reverses their order for the next.
-alternate() {
-    local round variant variants=("${@:2}")
-    for ((round = 1; round <= rounds; round++)); do
-        for variant in "${variants[@]}"; do "$1" "$variant"; done
-        mapfile -t variants < <(printf '%s\n' "${variants[@]}" | tac)
-    done
 }
 
 # agent_memory_mib FIELD HOST: prints a field of /proc/PID/status.
@@ -281,12 +226,6 @@ run_large_parts() {
     delete_snapshots
     ! is_selected prefixes || alternate measure_inspection prefixes keys
     ! is_selected recover || alternate measure_recovery recover ${baseline_package:+baseline_recover} script bare_script
-}
-
-# A recent request file keeps the agent from requesting a rehearsal.
-disable_rehearsal() {
-    on_host "$1" sh -c 'rm /etc/etcd-agent/backup.d/rehearsal && cd /var/lib/etcd-agent &&
-        install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal'
 }
 
 # compare LABEL VARIANT BASELINE TARGET: prints nothing unless both were measured.

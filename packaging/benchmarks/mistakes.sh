@@ -13,8 +13,8 @@ usage: bash packaging/benchmarks/mistakes.sh [--first SEED] [--count N] [--packa
        bash packaging/benchmarks/mistakes.sh --report DIRECTORY
 
 Makes one mistake per seed on three test hosts with a real etcd and systemd, and scores what etcd-agentctl says about
-it. Prints the rates by kind of fault, and the screens of each miss. CONTRIBUTING.md explains the scores. Requires root
-on Debian, and takes one to two minutes per case.
+it. Prints the rates by kind of fault, and the screens of each miss. README.md, beside this script, explains the scores.
+Requires root on Debian, and takes one to two minutes per case.
 
 Each result is saved immediately, as DIRECTORY/SEED.json with a transcript in SEED.txt. To resume, rerun the command.
 Two runs of the same command share the work. The exit status is 1 if a case could not be run, whatever the rates are.

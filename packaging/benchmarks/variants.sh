@@ -1,6 +1,7 @@
 # shellcheck shell=bash
-# Variants and helpers that the host benchmarks share. Sourced after lib.sh and statistics.sh.
-# shellcheck disable=SC2154 # variables are set by lib.sh
+# The variants and the large database that comparison.sh and large.sh share. Sourced after lib.sh. The script sets $rounds,
+# $mib, and $disk, which is a directory on a real disk.
+# shellcheck disable=SC2154 # variables are set by lib.sh and by the script
 
 variant_rollout() { ctl host1 rolling-restart -y --settle 0 --reason 'benchmark' >"$hosts_work/variant.out" 2>&1; }
 
@@ -14,13 +15,72 @@ variant_loop() {
     done
 }
 
+variant_backup() { ctl "$subject" backup now; }
+variant_save() { host_etcdctl "$subject" "$subject" snapshot save "$snapshot_file"; }
+
+# host_etcdctl HOST TARGET ARGUMENTS…: runs etcdctl on the host, against the member on the target host.
+host_etcdctl() {
+    local ssl=/etc/ssl/etcd/ssl
+    on_host "$1" env ETCDCTL_API=3 etcdctl --endpoints "$(client_url "$2")" --cacert "$ssl/ca.pem" \
+        --cert "$ssl/member-$1.pem" --key "$ssl/member-$1-key.pem" "${@:3}"
+}
+
+# alternate MEASURE VARIANT…: measures all variants in each round, and reverses their order for the next.
+alternate() {
+    local round variant variants=("${@:2}")
+    for ((round = 1; round <= rounds; round++)); do
+        for variant in "${variants[@]}"; do "$1" "$variant"; done
+        mapfile -t variants < <(printf '%s\n' "${variants[@]}" | tac)
+    done
+}
+
 seconds_since() { awk -v from="$1" -v now="$EPOCHREALTIME" 'BEGIN { printf "%.2f", now - from }'; }
 
-# median_result VARIANT COLUMN: prints the median over all rounds.
-median_result() { awk -v column="$2" '{ print $column }' "$hosts_work/results-$1" | median; }
+# The host whose member is backed up and recovered, and its directories that are on the disk.
+subject=host3
+disk_directories=(/var/lib/etcd /var/lib/etcd-agent /srv)
+snapshot_file=/srv/snapshot.db
 
-# delete_old_data HOST: deletes the data and the snapshot that a recovery has kept, which would fill the host's disk.
-delete_old_data() {
-    # shellcheck disable=SC2016 # expanded on the test host
-    on_host "$1" sh -c 'rm -rf "$1"/member.removed-*; find /var/lib/etcd-agent -name "*.db" -delete' sh "$(data_directory)"
+mount_disk() {
+    local directory target
+    for directory in "${disk_directories[@]}"; do
+        target=$(host_root "$subject")$directory
+        mkdir -p "$target" "$disk$directory" && cp -aT "$target" "$disk$directory" &&
+            mount --bind "$disk$directory" "$target" || return 1
+    done
+}
+
+# restore_database HOST: creates the member's data directory from the generated database.
+restore_database() {
+    local host_root
+    host_root=$(host_root "$1")
+    echo "ETCD_QUOTA_BACKEND_BYTES=$((8 << 30))" >>"$host_root/etc/default/etcd"
+    "$(etcd_directory 3.4)/etcdctl" snapshot restore "$disk/generated.db" --skip-hash-check --name "$1" \
+        --initial-cluster "$(member_settings "$1" | sed -n 's/^ETCD_INITIAL_CLUSTER=//p')" \
+        --initial-advertise-peer-urls "https://$(host_address "$1"):2380" \
+        --data-dir "$host_root$(data_directory)" >"$hosts_work/restore.out" 2>&1 || { cat "$hosts_work/restore.out" >&2; return 1; }
+    chroot "$host_root" chown -R etcd: "$(data_directory)"
+}
+
+create_large_database() {
+    log "Creating a database of $mib MiB"
+    # A tmpfs gets half of the memory by default, but this one holds two databases and a backup.
+    mount -o remount,size=80% "$hosts_work" && mount_disk && python3 "$here/write-database.py" "$disk/generated.db" "$mib" && for_each_host restore_database &&
+        rm "$disk/generated.db"
+}
+
+# A recent request file keeps the agent from requesting a rehearsal.
+disable_rehearsal() {
+    on_host "$1" sh -c 'rm /etc/etcd-agent/backup.d/rehearsal && cd /var/lib/etcd-agent &&
+        install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal'
+}
+
+delete_snapshots() { on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete; }
+
+teardown() {
+    local directory
+    [ -z "${profiler_pid:-}" ] || kill "$profiler_pid" 2>/dev/null
+    [ -z "${writer_pid:-}" ] || kill "$writer_pid" 2>/dev/null
+    for directory in "${disk_directories[@]}"; do umount -l "$(host_root "$subject")$directory" 2>/dev/null; done
+    hosts_teardown
 }
