@@ -515,13 +515,14 @@ public final class Backups implements AutoCloseable {
                 "Created backup {} ({}) in {} s", backup.file(), FileSize.format(backup.bytes()), duration.toSeconds());
         lastError = null;
         LatestBackupRecord description = describe(backup, sourceId.hex(), sourceName, duration);
-        ownBackup = new TimedBackup(description, startNanos);
+        TimedBackup own = new TimedBackup(description, startNanos);
+        ownBackup = own;
         schedule = schedule.afterBackup();
         revisionDrop =
                 findRevisionDrop(backup, files.findHigherRevisions(backup)).orElse(null);
         revisionWarning().ifPresent(warning -> log.warn("{}", warning));
         hooks.scheduleAll();
-        publish(description);
+        publish(own);
         return backup;
     }
 
@@ -545,17 +546,31 @@ public final class Backups implements AutoCloseable {
                 memberId, memberName, host, backup.name(), backup.startedAt().toString(), duration.toMillis());
     }
 
-    /** Records the backup as the latest one, unless another agent has recorded one in the meantime. */
-    private void publish(LatestBackupRecord latest) {
+    /**
+     * Records this host's backup as the latest one, unless another agent has recorded a newer one in the meantime. An
+     * older one is replaced, or the others would expect this host's next backup before it is due here.
+     */
+    private void publish(TimedBackup own) {
         try {
-            etcd.commit(
-                    Transaction.begin()
-                            .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
-                            .put(keys.latestBackup(), VersionedJson.write(latest)),
-                    CALL_TIMEOUT);
+            if (!tryReplaceRecord(own)) {
+                updateCache(cache.get(keys.latestBackup(), CALL_TIMEOUT));
+                if (latestBackup().equals(Optional.of(own))) {
+                    tryReplaceRecord(own);
+                }
+            }
         } catch (EtcdException e) {
             log.warn("Cannot publish the new backup, so another agent may repeat it: {}", e.getMessage());
         }
+    }
+
+    /** Writes the record, and returns whether it was still as last read. */
+    private boolean tryReplaceRecord(TimedBackup own) throws EtcdException {
+        return etcd.commit(
+                        Transaction.begin()
+                                .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
+                                .put(keys.latestBackup(), VersionedJson.write(own.description())),
+                        CALL_TIMEOUT)
+                .succeeded();
     }
 
     // ---- requests ----
