@@ -73,9 +73,11 @@ scenario_restart_if_required_needs_reload() {
     pid=$(main_pid "$follower" etcd)
     assert on_host "$follower" sed -i s/=1/=2/ /run/systemd/system/etcd.service.d/scenario.conf &&
         assert exits_with 0 ctl "$follower" health && assert output_contains 'systemctl daemon-reload' &&
-        assert exits_with 1 ctl "$follower" rolling-restart -y --if-required --members "$follower" &&
+        assert exits_with 3 ctl "$follower" rolling-restart -y --if-required --members "$follower" &&
+        assert output_contains "Would pause at $follower: cannot determine whether a restart is required" &&
+        assert exits_with 1 on_host "$follower" sh -c "$(grep -o 'etcd-agentctl restart .*' <<<"$output")" &&
         assert test "$(main_pid "$follower" etcd)" = "$pid" && assert run_printed "$follower" 'systemctl daemon-reload' &&
-        assert exits_with 0 ctl "$follower" rollout abort && assert remove_drop_ins "$follower" etcd.service &&
+        assert remove_drop_ins "$follower" etcd.service &&
         assert exits_with 0 ctl "$follower" restart --if-required --settle 0 && assert test "$(main_pid "$follower" etcd)" != "$pid"
 }
 
@@ -131,12 +133,21 @@ scenario_preflight_blocks_restart() {
         ETCD_PEER_KEY_FILE=/etc/ssl/etcd/ssl/ca.pem ETCD_INITIAL_ADVERTISE_PEER_URLS=https://host2:2390; do
         printf '%s\n' "$line" >>"$(host_root host2)$(settings_file)"
         assert exits_with 3 ctl host2 restart && assert output_contains preflight && assert exits_with 2 on_host host2 etcd-agent --check-config &&
-            assert output_contains "PROBLEM" && assert exits_with 0 ctl host2 health && assert output_contains preflight &&
+            assert output_contains "PROBLEM" && assert health_warns_of_preflight host2 &&
             assert exits_with 1 ctl host2 diagnose && assert output_contains preflight || fail "with $line" || return 1
         # shellcheck disable=SC2016 # for sed
         on_host host2 sed -i '$d' "$(settings_file)"
     done
     assert exits_with 0 ctl host2 gates
+}
+
+# Only the detailed view names the check. The first screen has its message.
+health_warns_of_preflight() {
+    local message
+    exits_with 0 ctl "$1" health --detail || return 1
+    message=$(sed -En 's/^warning +preflight: //p' <<<"$output")
+    [ -n "$message" ] || fail "the preflight does not warn: $output" || return 1
+    exits_with 0 ctl "$1" health && output_contains "$message"
 }
 
 scenario_preflight_doubt_allows_restart() {

@@ -64,7 +64,7 @@ scenario_runbook_patch_day() {
     assert install_ctl_on_admin || return 1
     old_boot_ids=$(boot_ids)
     run_in_background run_runbook 'With one command'
-    assert for_each_host complete_reboot || return 1
+    for_each_host complete_reboot || fail "not all hosts have rebooted: $(cat "$hosts_work/background.out")" || return 1
     wait_for_background
     log "$output"
     assert [ "$exit_status" = 0 ] || return 1
@@ -128,7 +128,6 @@ scenario_runbook_database_full() {
 # The guide's window is rarely open, so the scenario then moves it to the present.
 scenario_runbook_scheduled_defragmentation() {
     local revision
-    expected_down=("${cluster_hosts[@]}")
     assert run_runbook 'Schedule the defragmentation' || return 1
     assert await_idle_cluster || return 1
     for _ in {1..120}; do

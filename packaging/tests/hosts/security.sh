@@ -155,7 +155,7 @@ scenario_root_agent_follows_no_links() {
     assert as_root systemctl stop etcd && assert as_root mv "$data" /srv/volume && assert as_etcd ln -s /srv/private "$data" &&
         assert preflight_names_link "$data" || failed=1
     assert as_root ln -sfn /srv/volume "$data" && assert exits_with 0 ctl host1 start --settle 0 &&
-        assert exits_with 0 ctl host1 restart --allow-outage --dry-run && assert output_lacks 'symbolic link' || failed=1
+        assert exits_with 0 ctl host1 restart --allow-outage --dry-run -o json && assert output_lacks 'symbolic link' || failed=1
 
     assert as_root sh -c 'systemctl stop etcd && rm -r "$1" /srv/private /var/lib/etcd/db /var/lib/etcd/backups && mv /srv/volume "$1"' sh "$data" &&
         assert as_root sh -c 'systemctl stop etcd-agent && chown -R etcd: /var/lib/etcd-agent' &&

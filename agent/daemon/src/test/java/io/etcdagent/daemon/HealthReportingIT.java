@@ -18,6 +18,7 @@ import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.DataQuery;
@@ -105,16 +106,16 @@ final class HealthReportingIT {
         assertEquals(RecoveryAdvice.NOT_RECOMMENDED, report.reasons().get(0).recovery());
         assertTrue(report.reasons().get(0).message().startsWith(victim.name() + " is down"), report.toString());
         Await.until(
-                "the peer is healthy and reports at most an unreachable peer",
+                "the peer is healthy and reports nothing about its own host",
                 TIMEOUT,
                 () -> peer.client().diagnosis(),
                 diagnosis -> diagnosis.healthy()
-                        && diagnosis.reasons().stream().allMatch(finding -> finding.is(DiagnosisId.PEER_UNREACHABLE)));
+                        && diagnosis.reasons().stream().allMatch(HealthReportingIT::isAboutKilledPeer));
         HealthReport remote = Await.until(
                 "the peer names the cause",
                 TIMEOUT,
                 () -> peer.client().freshHealth(),
-                health -> !health.reasons().isEmpty());
+                health -> health.reasons().stream().anyMatch(reason -> reason.is(DiagnosisId.KILLED)));
         assertTrue(
                 remote.cluster()
                         .reasons()
@@ -128,6 +129,10 @@ final class HealthReportingIT {
         assertEquals(List.of(), peer.client().freshHealth().reasons());
     }
 
+    private static boolean isAboutKilledPeer(Reason reason) {
+        return !reason.local() && (reason.is(DiagnosisId.KILLED) || reason.is(DiagnosisId.PEER_UNREACHABLE));
+    }
+
     @Test
     void stoppedMember_isReportedByAllEvenWithoutQuorum(TestAgents agents) throws Exception {
         TestAgent stoppedAgent = agents.followers().get(0);
@@ -139,8 +144,7 @@ final class HealthReportingIT {
                     agent.name() + " reports the stop",
                     TIMEOUT,
                     () -> agent.client().health().cluster().reasons().toString(),
-                    reasons -> reasons.contains(stoppedAgent.name() + " (")
-                            && reasons.contains("is stopped for maintenance"));
+                    reasons -> reasons.contains(stoppedAgent.name() + " is stopped for maintenance (since "));
         }
 
         crashedAgent.destroyEtcd();

@@ -1,5 +1,6 @@
 package io.etcdagent.simulation.scenarios;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -9,7 +10,6 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.GateId;
-import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.GuardResponse;
@@ -183,7 +183,8 @@ class GuardSimulationTest {
     @EnumSource(names = {"RESTART", "REBOOT"})
     @Tag("long")
     void job_losesRaceForRecord_isNoFailure(Job job) {
-        List<GateView> refusals = new CopyOnWriteArrayList<>();
+        // The history omits a job's lost attempts, and a reboot resets the counters, so they are read just before it.
+        List<String> counters = new CopyOnWriteArrayList<>();
         Scheduler.runMany(10, scheduler -> {
             Cluster cluster =
                     Cluster.withInvariants(scheduler, scheduler.random().nextBoolean() ? 3 : 5);
@@ -193,7 +194,7 @@ class GuardSimulationTest {
                 if (target.equals(cluster.peer) && scheduler.random().nextBoolean()) {
                     target.submit(OperationKind.RESTART);
                 } else {
-                    jobs.add(cluster.submit(target, job));
+                    jobs.add(SimulatedGuard.submit(scheduler, target, job, state -> counters.addAll(counters(target))));
                 }
             }
 
@@ -201,9 +202,24 @@ class GuardSimulationTest {
 
             cluster.assertConverges();
             assertEquals(List.of(), cluster.operationsIn(OperationState.FAILED));
-            cluster.operationsIn(OperationState.REFUSED).forEach(operation -> refusals.addAll(operation.gates()));
         });
-        assertTrue(refusals.stream().anyMatch(gate -> gate.is(GateId.NO_OTHER_DISRUPTION)), "no job lost the race");
+        assertEquals(
+                List.of(),
+                counters.stream()
+                        .filter(line -> line.contains("outcome=\"failed\""))
+                        .toList());
+        assertTrue(
+                counters.stream().anyMatch(line -> line.contains(GateId.NO_OTHER_DISRUPTION.wireName())),
+                "no job lost the race");
+    }
+
+    /** Returns the counters of operations and of refusals that are not zero, as lines of the metrics. */
+    private static List<String> counters(SimulatedHost host) {
+        return assertDoesNotThrow(() -> host.call(api -> api.metrics().get()))
+                .orElseThrow()
+                .lines()
+                .filter(line -> line.matches("etcd_agent_(operations|gate_refusals)_total\\S* [1-9].*"))
+                .toList();
     }
 
     /** Kills agents and guards after a random number of steps, while jobs and an operation compete for the lock. */
