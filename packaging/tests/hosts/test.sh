@@ -49,6 +49,7 @@ scenarios_needing_tools() {
     scenarios_in history.sh
     scenarios_in causes.sh
     scenarios_in runbook.sh
+    scenarios_in release.sh
 }
 
 # The last scenario removes the agents.
@@ -66,7 +67,6 @@ all_scenarios() {
     scenarios_in guard.sh
     scenarios_in membership.sh
     scenarios_needing_tools
-    scenarios_in release.sh
     scenarios_in upgrade.sh
     scenarios_in procedures.sh
     scenarios_in patroni.sh
