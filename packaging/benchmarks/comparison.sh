@@ -17,7 +17,7 @@ Starts three hosts with a real systemd and etcd over TLS, and an operator's host
   patch day         an Ansible play, and etcd-agentctl restart --reboot
   backup            etcdctl snapshot save, and etcd-agentctl backup now
 Prints a table of the duration, the elections, the failed writes and the longest write stall, and draws a chart.
-README.md, beside this script, defines them. Requires root on Debian, and takes about four minutes per round.
+README.md, beside this script, defines them. Requires root on Debian, and takes about three minutes per round.
 Installs matplotlib and Go if they are missing, and downloads etcd's client as a Go module.
 The benchmark fails if a command fails or an acknowledged write is lost, but not if the agent loses a comparison.
 
