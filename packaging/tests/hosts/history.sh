@@ -106,13 +106,17 @@ END
 }
 
 scenario_history_of_printed_sequence() {
+    # The question depends on whether the copy of the running member's data is provably redundant.
+    local prompt='Replace host3[?]|^To accept the loss'
     assert make_leader host1 || return 1
     assert on_host host3 sh -c 'cp -a "$1" "$1.new" && rm -r "$1" && mv "$1.new" "$1"' sh "$(data_directory)/member" || return 1
     shows_first_screen host3 'etcd-agentctl stop' || return 1
     consent=host3 run_printed_step host3 'stop && etcd-agentctl recover' || return 1
-    output=$(sed '$d' <<<"$output") assert output_lacks 'Next:' || return 1
-    output=$(sed '/^To accept the loss/q' <<<"$output") assert is_one_screen || return 1
-    output=$(sed -n '/^To accept the loss/,$p' <<<"$output") assert is_one_screen || return 1
+    # Only the prompt and the result name a step. That of the stop would contradict the sequence.
+    output=$(sed -e '$d' -e '/^Next: if you want a new backup first: /d' <<<"$output") assert output_lacks 'Next:' || return 1
+    assert grep -qE "$prompt" <<<"$output" || return 1
+    output=$(sed -E "/$prompt/q" <<<"$output") assert is_one_screen || return 1
+    output=$(sed -nE "/$prompt/,\$p" <<<"$output") assert is_one_screen || return 1
     ends_incident || return 1
     assert exits_with 0 ctl host3 history || return 1
     assert output_contains 'recovery: host3' || return 1
