@@ -6,11 +6,17 @@ import io.etcdagent.daemon.operation.OperationRun;
 import java.io.IOException;
 import java.time.Duration;
 
-/** Proves that this host's etcd can run a staged backup, and shrinks one that would exceed the quota. */
+/** Proves that this host's etcd can run a staged backup, and shrinks one that has reached the quota. */
 final class RestoreTrial {
 
     /** How long the trial may take: enough for etcd to load and compact 8 GiB, the largest recommended database. */
     private static final Duration TIMEOUT = Duration.ofMinutes(15);
+
+    /**
+     * The default of etcd's {@code --max-request-bytes}. etcd raises NOSPACE on a write that would exceed the quota, so
+     * a full database can be this much smaller than the quota.
+     */
+    private static final long MAX_REQUEST_BYTES = 1536 << 10;
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
@@ -31,7 +37,8 @@ final class RestoreTrial {
      * @throws IOException if it does not become ready, or the data cannot be shrunk
      */
     void run() throws IOException, InterruptedException {
-        boolean tooLarge = !RestoreGates.fitsQuota(restoredData.stagedInfo().usedBytes(), stagingEtcd.unitQuota());
+        long usedBytes = restoredData.stagedInfo().usedBytes();
+        boolean tooLarge = !RestoreGates.fitsQuota(usedBytes + MAX_REQUEST_BYTES, stagingEtcd.unitQuota());
         run.reportProgress("testing the restored data with this host's etcd");
         try (StagingEtcd.Instance etcd =
                 stagingEtcd.startIsolated(restoredData.data(), restoredData.initialCluster())) {
