@@ -203,7 +203,7 @@ scenario_incident_gateway_off() {
     victim=$(first_follower) && assert switch_layout config_file || return 1
     if [[ $(on_host "$victim" etcd --version) = *'Version: 3.4.'* ]]; then
         mentions "$victim" 'Patroni needs, is off' && assert exits_with 0 ctl "$victim" health &&
-            mentions "$(other_host "$victim")" "On $victim, etcd.s JSON gateway" || return 1
+            mentions "$(other_host "$victim")" "JSON gateway does not work on $victim" || return 1
     else
         assert exits_with 0 ctl "$victim" health --detail && assert output_lacks gateway || return 1
     fi
