@@ -27,10 +27,11 @@ ci_alone := hosts-jvm remote-jvm
 long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence causes quiet power-cuts debian-13 systemd-247 guard-five ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
+    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database layouts security \
     five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
-# These jobs run five or more JVM agents.
-long_alone := double-failures quickstart-long
+# These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
+# more JVM agents.
+long_alone := guard-five double-failures quickstart-long
 
 .PHONY: short ci all list-short list-ci list-all
 stage = +exec $(MAKE) -f '$(tests)Makefile'
