@@ -76,6 +76,12 @@ public final class SimulatedUnit implements EtcdUnit {
     /** Whether systemd restarts etcd after a crash. False after a stop. */
     private boolean shouldRun = true;
 
+    /** How long a wrapper outlives etcd. Zero without a wrapper, in which case the unit has Type=notify. */
+    private Duration wrapperDelay = Duration.ZERO;
+
+    /** Whether etcd has exited, but its wrapper has not. */
+    private boolean wrapperExiting;
+
     private boolean autoRestartPending;
     private int restartCount;
     private Instant stateChangedAt;
@@ -186,6 +192,11 @@ public final class SimulatedUnit implements EtcdUnit {
         restartPolicy = policy;
     }
 
+    /** Switches to Type=simple and a wrapper, such as {@code docker run}, that exits the given time after etcd. */
+    public void useWrapper(Duration delay) {
+        wrapperDelay = delay;
+    }
+
     /** Sets whether etcd starts at boot. */
     public void setEnabled(boolean newEnabled) {
         enabled = newEnabled;
@@ -246,6 +257,7 @@ public final class SimulatedUnit implements EtcdUnit {
         poweredOff = true;
         jobWaiting = false;
         helperBusy = false;
+        wrapperExiting = false;
         timer.clear();
         autoRestartPending = false;
         stopping = false;
@@ -326,7 +338,7 @@ public final class SimulatedUnit implements EtcdUnit {
 
     /** Returns whether etcd is down and systemd will not restart it. */
     public boolean hasExitedWithoutRestart() {
-        return node.phase() == Phase.DOWN && !autoRestartPending;
+        return node.phase() == Phase.DOWN && !autoRestartPending && !wrapperExiting;
     }
 
     /** Returns whether etcd was stopped and no start has been requested since. */
@@ -372,6 +384,21 @@ public final class SimulatedUnit implements EtcdUnit {
     }
 
     private void handleExit(EtcdExit exit) {
+        if (wrapperDelay.isZero()) {
+            handleMainProcessExit(exit);
+            return;
+        }
+        wrapperExiting = true;
+        int epoch = node.epoch();
+        scheduler.schedule(wrapperDelay, () -> {
+            if (wrapperExiting && node.epoch() == epoch) {
+                wrapperExiting = false;
+                handleMainProcessExit(exit);
+            }
+        });
+    }
+
+    private void handleMainProcessExit(EtcdExit exit) {
         if (!poweredOff) {
             recordResult(exit.status() == 0 ? "success" : "exit-code");
             scheduleRestart(RESTART_DELAY, exit.status() != 0);
@@ -391,7 +418,7 @@ public final class SimulatedUnit implements EtcdUnit {
     }
 
     private void launch(int newRestartCount) {
-        if (node.phase() == Phase.DOWN && !poweredOff && !stopping) {
+        if (node.phase() == Phase.DOWN && !poweredOff && !stopping && !wrapperExiting) {
             restartCount = newRestartCount;
             recordResult("success");
             journal.beforeStart(restartCount);
@@ -447,6 +474,7 @@ public final class SimulatedUnit implements EtcdUnit {
             recordResult("success");
         }
         stopping = false;
+        wrapperExiting = false;
         stoppedEpoch = node.epoch();
         if (shouldRun) {
             launch(0);
@@ -471,7 +499,7 @@ public final class SimulatedUnit implements EtcdUnit {
         if (detachedState != null) {
             return ClusterFixture.unit(detachedState, Optional.of("detached-" + detachedStarts));
         }
-        boolean down = node.phase() == Phase.DOWN;
+        boolean down = node.phase() == Phase.DOWN && !wrapperExiting;
         ActiveState activeState = activeState();
         return new UnitState(
                 activeState,
@@ -520,7 +548,7 @@ public final class SimulatedUnit implements EtcdUnit {
         if (detachedState != null) {
             return detachedState;
         }
-        if (node.phase() == Phase.DOWN) {
+        if (node.phase() == Phase.DOWN && !wrapperExiting) {
             if (autoRestartPending) {
                 return ActiveState.ACTIVATING;
             }
@@ -529,7 +557,7 @@ public final class SimulatedUnit implements EtcdUnit {
         if (stopping && scheduler.nanos() >= stopStartsAtNanos) {
             return ActiveState.DEACTIVATING;
         }
-        return node.isReady() ? ActiveState.ACTIVE : ActiveState.ACTIVATING;
+        return node.isReady() || !wrapperDelay.isZero() ? ActiveState.ACTIVE : ActiveState.ACTIVATING;
     }
 
     @Override

@@ -196,7 +196,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                 intent,
                 List.of(
                         intent,
-                        observation.unit().map(unit -> summarize(unit, intent)),
+                        observation.unit().map(unit -> summarize(unit, observation, intent)),
                         view.observations().stream()
                                 .map(member -> view.isHealthy(member.member()))
                                 .toList(),
@@ -215,8 +215,15 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
      * Returns the parts of the unit's state that a diagnosis depends on. All states of a restart loop count as one, and
      * so do the failed starts that the agent repeats itself.
      */
-    private static List<Object> summarize(UnitState unit, Intent intent) {
-        return unit.isInRestartLoop() || unit.isAbortingRetry() || (intent == Intent.KEEP_RUNNING && unit.isDown())
+    private static List<Object> summarize(UnitState unit, HealthObservation observation, Intent intent) {
+        ClusterView view = observation.cluster();
+        // An attempt has left the loop once etcd answers.
+        boolean retrying = unit.isRetrying(observation.observedAt())
+                && view.localId().flatMap(view::status).isEmpty();
+        return unit.isInRestartLoop()
+                        || retrying
+                        || unit.isAbortingRetry()
+                        || (intent == Intent.KEEP_RUNNING && unit.isDown())
                 ? List.of()
                 : List.of(unit.activeState(), unit.subState(), unit.result(), unit.invocationId());
     }

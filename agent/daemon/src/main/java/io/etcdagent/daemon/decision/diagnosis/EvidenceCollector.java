@@ -8,7 +8,6 @@ import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.LastOperation;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
@@ -16,7 +15,6 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.systemd.LineTail;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,12 +30,6 @@ public final class EvidenceCollector {
      * hundreds of lines per second.
      */
     private static final int MAX_LOG_LINES = 2000;
-
-    /**
-     * How long an automatic restart is considered recent. Exceeds systemd's restart delay plus the time that etcd needs
-     * to fail again.
-     */
-    private static final Duration MAX_RESTART_AGE = Duration.ofMinutes(1);
 
     private final NodeIdentity node;
     private final EtcdUnit unit;
@@ -186,8 +178,8 @@ public final class EvidenceCollector {
             UnitState state = observation.unit().orElse(null);
             // If the current invocation has already exited, its own log contains the error.
             if (state != null
-                    && isRecentlyAutoRestarted(state, observation.observedAt())
-                    && (state.mainPid() != 0 || current.isEmpty())) {
+                    && state.isRecentlyAutoRestarted(observation.observedAt())
+                    && (state.mainPid() != 0 || current.isEmpty() || hasNextAttemptBegun(state))) {
                 previous = EtcdLog.previousInvocationLines(unit.logTail(MAX_LOG_LINES));
             }
             if (state != null && (state.isDown() || state.isAutoRestarting())) {
@@ -200,11 +192,10 @@ public final class EvidenceCollector {
     }
 
     /**
-     * Returns whether systemd has recently auto-restarted etcd and the unit has not been stopped since.
+     * Returns whether systemd has started etcd again since the state was read. The log may then be that of the new
+     * attempt, whose first lines would pass for the error of the attempt that has failed.
      */
-    private static boolean isRecentlyAutoRestarted(UnitState state, Instant now) {
-        boolean isRecent = state.since().isPresent()
-                && Duration.between(state.since().get(), now).compareTo(MAX_RESTART_AGE) < 0;
-        return state.restarts() > 0 && isRecent && state.activeState() != ActiveState.INACTIVE;
+    private boolean hasNextAttemptBegun(UnitState state) throws UnitException {
+        return state.isAutoRestarting() && !unit.state().invocationId().equals(state.invocationId());
     }
 }

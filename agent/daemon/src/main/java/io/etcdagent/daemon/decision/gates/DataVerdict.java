@@ -18,9 +18,12 @@ import java.util.Optional;
 public record DataVerdict(UniqueWrites uniqueWrites, Optional<String> doubt) {
 
     public static Optional<String> findDoubt(Assessment assessment) {
-        return assessment.needsNewData() || assessment.member().isEmpty()
-                ? Optional.empty()
-                : Optional.of(assessment.cause());
+        if (assessment.needsNewData() || assessment.member().isEmpty()) {
+            return Optional.empty();
+        }
+        // The diagnosis is worded as a fact even if only etcd's log suggests it.
+        return Optional.of(
+                (assessment.data() == Assessment.Data.SUSPECT ? "Possible cause: " : "") + assessment.cause());
     }
 
     /** Adds a later comparison, which cannot lift an earlier finding: a stop or a switch may hide its evidence. */

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.protocol.WireEnum;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
 
@@ -25,6 +26,12 @@ public record UnitState(
         int restarts) {
 
     static final String PROCESSES_LEFT = "processes-left";
+
+    /**
+     * How long an automatic restart is considered recent. Exceeds systemd's restart delay plus the time that etcd needs
+     * to fail again.
+     */
+    private static final Duration MAX_RESTART_AGE = Duration.ofMinutes(1);
 
     /** systemd's ActiveState. */
     public enum ActiveState implements WireEnum {
@@ -79,6 +86,22 @@ public record UnitState(
     public boolean isInRestartLoop() {
         return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && restarts > 0);
     }
+
+    /** Returns whether systemd has recently auto-restarted etcd and the unit has not been stopped since. */
+    public boolean isRecentlyAutoRestarted(Instant now) {
+        boolean isRecent =
+                since.isPresent() && Duration.between(since.get(), now).compareTo(MAX_RESTART_AGE) < 0;
+        return restarts > 0 && isRecent && activeState != ActiveState.INACTIVE;
+    }
+
+    /**
+     * Returns whether an automatic restart is in progress that may still fail. This includes an active unit, because
+     * with Type=simple each attempt counts as active from the moment at which its process exists (systemd.service(5)).
+     */
+    public boolean isRetrying(Instant now) {
+        return !isDown() && !isAutoRestarting() && (isInRestartLoop() || isRecentlyAutoRestarted(now));
+    }
+
     /** Returns whether systemd is stopping an etcd that it has restarted, because that has failed too, as by a timeout. */
     public boolean isAbortingRetry() {
         return activeState == ActiveState.DEACTIVATING && restarts > 0 && result != ServiceResult.SUCCESS;

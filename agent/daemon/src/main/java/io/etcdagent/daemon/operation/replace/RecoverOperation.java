@@ -145,7 +145,7 @@ public final class RecoverOperation extends MemberReplacement {
         return hasLocalFailure(gates)
                 && readUnit()
                         .filter(after -> !before.equals(Optional.of(after))
-                                || (after.isInRestartLoop() && !after.isAutoRestarting()))
+                                || after.isRetrying(run.time().now()))
                         .isPresent();
     }
 

@@ -390,6 +390,31 @@ final class DiskReaderTest {
                 diagnose(failedAt(beforeChange), Map.of(), unit(List.of(), "panic: page 17 already freed")));
     }
 
+    /** A wrapper's last line is the error only if the attempt has ended with it. */
+    @ParameterizedTest
+    @CsvSource({"next, ROLLED_BACK", "run, SETTINGS_REJECTED"})
+    void diagnose_restartLoop_takesNoErrorFromAnAttemptThatHasJustBegun(String invocation, DiagnosisId expected)
+            throws IOException {
+        writeWal();
+        String wrapperLine = "WARNING: IPv4 forwarding is disabled.";
+        EtcdUnit unit = new FakeUnit(() -> FakeUnit.state(ActiveState.ACTIVATING, invocation)) {
+            @Override
+            public List<String> invocationLog(int lines) {
+                return List.of(wrapperLine);
+            }
+
+            @Override
+            public List<String> logTail(int lines) {
+                return List.of(
+                        "panic: tocommit(90) is out of range [lastIndex(%d)].".formatted(LAST_INDEX),
+                        "etcd.service: Scheduled restart job, restart counter is at 8.",
+                        wrapperLine);
+            }
+        };
+
+        assertFinding(expected, "", diagnose(EvidenceFixture.crashLooping(3, 2), Map.of(), unit));
+    }
+
     private DiskEvidence readWal(DiskReader reader) {
         return reader.read(member(directory), true, false);
     }
