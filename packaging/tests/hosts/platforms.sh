@@ -99,7 +99,8 @@ check_container_recovery() {
         assert [ "$(member_list)" = "$old_members" ] || return 1
     refusal=$output
     output=${refusal//docker/$1}
-    assert run_printed "$victim" "$1 cp" "$etcd_image" && assert run_printed "$victim" "echo 'ETCD_AGENT_" && assert await_next_attempt "$victim" &&
+    assert run_printed "$victim" "$1 cp" "$etcd_image" && assert run_printed "$victim" "echo 'ETCD_AGENT_" &&
+        assert exits_with 5 ctl "$victim" health && assert output_lacks /opt/etcd && assert await_next_attempt "$victim" &&
         assert exits_with 0 ctl "$victim" recover --yes --settle 0 && assert is_healthy_voter "$victim" && assert hashes_are_equal &&
         assert await_idle_cluster && assert exits_with 0 on_host "$victim" etcd-agent --check-config && assert output_lacks warning &&
         assert check_backup "$victim"

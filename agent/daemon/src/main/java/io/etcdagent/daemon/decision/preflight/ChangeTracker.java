@@ -183,6 +183,11 @@ public final class ChangeTracker {
     /** Returns the changes. The finding has the action START if one was undone, but etcd still runs with it. */
     private Optional<Finding> compare(NextStart nextStart, ClusterView view, UnitState unit) {
         MemberSetup good = lastGood.get().orElseThrow();
+        if (nextStart.usesHostCommand()
+                && good.hasProgram(nextStart.wrapperProgram().orElseThrow())) {
+            // That setup predates the host command, whose binary and flags would pass for changes of etcd's own.
+            return Optional.empty();
+        }
         MemberSetup setup = readSetup(nextStart, view);
         List<Change> changes = new ArrayList<>(good.findChanges(setup));
         List<ConfigItem> allChanged = items(changes);

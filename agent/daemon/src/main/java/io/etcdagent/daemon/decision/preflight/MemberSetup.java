@@ -207,6 +207,12 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         return HexFormat.of().formatHex(digest.digest(content), 0, DIGEST_BYTES);
     }
 
+    /** Returns whether this setup has the given file as etcd's binary. */
+    boolean hasProgram(Path program) {
+        Part part = parts.get(ConfigItem.BINARY.key());
+        return part != null && part.origin().equals(program.toString());
+    }
+
     /** Returns settings that consist of one printable setting, as far as its value was saved. */
     EtcdSettings recall(String name) {
         Part part = parts.get(ConfigItem.setting(name).key());

@@ -92,12 +92,21 @@ public record NextStart(
 
     /** Returns the file that the command executes, which may not exist. */
     public Path program() {
+        return findProgram(command);
+    }
+
+    /** Returns the file that the unit executes in place of etcd, which may not exist. */
+    public Optional<Path> wrapperProgram() {
+        return sources.wrapper().map(this::findProgram);
+    }
+
+    private Path findProgram(EtcdCommand commandLine) {
         FileSystem fileSystem = settings.workingDirectory().getFileSystem();
         return SEARCH_PATH.stream()
-                .map(directory -> fileSystem.getPath(directory).resolve(command.program()))
+                .map(directory -> fileSystem.getPath(directory).resolve(commandLine.program()))
                 .filter(Files::exists)
                 .findFirst()
-                .orElse(fileSystem.getPath(command.program()));
+                .orElse(fileSystem.getPath(commandLine.program()));
     }
 
     /** Returns the scripts on the command line of a wrapper. */

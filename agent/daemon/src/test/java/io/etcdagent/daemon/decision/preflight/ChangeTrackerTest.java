@@ -55,6 +55,8 @@ final class ChangeTrackerTest {
     private Path certificate;
     private ChangeTracker tracker;
     private List<Path> unitFiles = List.of();
+    private List<String> wrapper = List.of();
+    private List<String> hostCommand = List.of();
     private int starts;
     private boolean inMaintenance;
     private Optional<NextStart.Pod> pod = Optional.empty();
@@ -94,15 +96,26 @@ final class ChangeTrackerTest {
     private NextStart nextStart() {
         Map<String, SourcedValue<String>> environment = new TreeMap<>();
         variables.forEach((name, value) -> environment.put(name, new SourcedValue<>(value, name + " in etcd.env")));
-        EtcdCommand command =
-                new EtcdCommand(List.of(directory.resolve("etcd").toString()), "in the test", environment, false);
+        EtcdCommand unitCommand = new EtcdCommand(
+                wrapper.isEmpty() ? List.of(directory.resolve("etcd").toString()) : wrapper,
+                "in the test",
+                environment,
+                false);
+        EtcdCommand command = hostCommand.isEmpty()
+                ? unitCommand
+                : new EtcdCommand(hostCommand, "in the agent's settings", environment, false);
         return new NextStart(
                 "etcd.service",
                 command,
                 EtcdSettings.of(command, directory),
                 Optional.empty(),
                 running,
-                new NextStart.Sources(unitFiles, List.of(), Optional.empty(), Optional.empty(), pod),
+                new NextStart.Sources(
+                        unitFiles,
+                        List.of(),
+                        Optional.empty(),
+                        Optional.of(unitCommand).filter(declared -> !declared.isEtcd()),
+                        pod),
                 Optional.empty(),
                 false,
                 errors,
@@ -138,6 +151,22 @@ final class ChangeTrackerTest {
         restartWith("ETCD_NAME", "m9");
         restartAgent();
 
+        assertEquals(List.of("ETCD_NAME in etcd.env is \"m9\", and was \"m1\"."), check(DOWN, ActiveState.FAILED));
+    }
+
+    @Test
+    void check_hostCommandIsSetDuringFailure_isNoChangeOfEtcd() {
+        wrapper = List.of("/usr/bin/docker", "run");
+        workWith("ETCD_NAME", "m1");
+        restartWith("ETCD_NAME", "m9");
+        assertEquals(1, check(DOWN, ActiveState.FAILED).size());
+        restartWith("ETCD_NAME", "m1");
+
+        hostCommand = List.of("/opt/etcd/etcd", "--data-dir=/srv/etcd");
+        assertEquals(List.of(), check(DOWN, ActiveState.FAILED));
+
+        workWith("ETCD_NAME", "m1");
+        restartWith("ETCD_NAME", "m9");
         assertEquals(List.of("ETCD_NAME in etcd.env is \"m9\", and was \"m1\"."), check(DOWN, ActiveState.FAILED));
     }
 
