@@ -25,6 +25,7 @@ public final class SimulatedNetwork {
     private final Set<String> poweredOffHosts = new HashSet<>();
     private final Map<String, ClientAccess> access = new HashMap<>();
     private final Set<String> outdatedPeerStatus = new HashSet<>();
+    private long failedProbes;
     private boolean hidesPeerMetrics;
     private double lossRate;
 
@@ -71,6 +72,11 @@ public final class SimulatedNetwork {
         outdatedPeerStatus.add(host);
     }
 
+    /** Counts the probes that each etcd repeats during a fault of 15 s which leaves its connections intact. */
+    public void failProbes() {
+        failedProbes += 6;
+    }
+
     /** Keeps etcd from reporting lost links, as in the first seconds after their loss. */
     public void hidePeerMetrics() {
         hidesPeerMetrics = true;
@@ -84,7 +90,8 @@ public final class SimulatedNetwork {
             if (!hidesPeerMetrics
                     && !peer.id().equals(node.runningData().memberId())
                     && (!connected || outdatedPeerStatus.contains(node.host()))) {
-                long probes = 2 * (Duration.ofNanos(scheduler.nanos()).toSeconds() / (connected ? 30 : 5));
+                long probes =
+                        failedProbes + 2 * (Duration.ofNanos(scheduler.nanos()).toSeconds() / (connected ? 30 : 5));
                 samples.append("\netcd_network_peer_round_trip_time_seconds_count{To=\""
                         + peer.id().hex() + "\"} " + probes);
             }

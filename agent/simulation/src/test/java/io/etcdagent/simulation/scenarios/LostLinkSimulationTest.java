@@ -51,6 +51,10 @@ class LostLinkSimulationTest {
             return leader.call(api -> api.health().freshHealth()).orElseThrow();
         }
 
+        private Verdict routineVerdict() throws Exception {
+            return leader.call(api -> api.health().health()).orElseThrow().verdict();
+        }
+
         private int failureTolerance() throws Exception {
             return Objects.requireNonNull(health().cluster().failureTolerance()).members();
         }
@@ -132,6 +136,24 @@ class LostLinkSimulationTest {
             cluster.fixture.settle();
             assertNotEquals(Verdict.HEALTHY, cluster.health().verdict());
             assertEquals(State.PROCEEDED, cluster.guardRestart());
+        });
+    }
+
+    @Test
+    void outdatedReport_revivedByFailedProbes_endsWithoutOnDemandCheck() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            cluster.fixture.etcd.network().outdatePeerStatus(cluster.followers.get(0));
+            scheduler.sleep(Duration.ofMinutes(3), "let the probes refute the report");
+
+            for (int shift = 0; shift < 60; shift += 15) {
+                scheduler.sleep(Duration.ofSeconds(shift), "shift the fault against the scrapes");
+                cluster.fixture.etcd.network().failProbes();
+                scheduler.sleep(Duration.ofSeconds(45), "let the agent see the failed probes");
+                assertEquals(Verdict.DEGRADED, cluster.routineVerdict());
+                scheduler.sleep(Duration.ofSeconds(60), "let the probes refute the report again");
+                assertEquals(Verdict.HEALTHY, cluster.routineVerdict());
+            }
         });
     }
 }

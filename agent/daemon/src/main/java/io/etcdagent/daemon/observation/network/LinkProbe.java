@@ -85,9 +85,15 @@ public final class LinkProbe {
         }
 
         private boolean isCurrent(long now, boolean onDemand) {
-            boolean attentive =
-                    succeeded && (onDemand || inactivePeers.keySet().stream().anyMatch(this::reportsLost));
-            return now - nanos < (attentive ? ATTENTIVE_MAX_AGE : ROUTINE_MAX_AGE).toNanos();
+            return now - nanos < maxAge(onDemand).toNanos();
+        }
+
+        private Duration maxAge(boolean onDemand) {
+            if (succeeded && (onDemand || inactivePeers.keySet().stream().anyMatch(this::reportsLost))) {
+                return ATTENTIVE_MAX_AGE;
+            }
+            // A failed probe revives a refuted report. The later it is seen, the longer that report outlasts the fault.
+            return succeeded && !inactivePeers.isEmpty() ? HEALTHY_PROBE_INTERVAL : ROUTINE_MAX_AGE;
         }
     }
 
