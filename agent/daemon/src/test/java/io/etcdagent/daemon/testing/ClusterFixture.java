@@ -137,7 +137,8 @@ public final class ClusterFixture {
     private boolean allowOutage;
     private Duration settle = Duration.ZERO;
     private long observedAt;
-    private RecoverGates.JoinSupport joinSupport = new RecoverGates.JoinSupport.Supported(Path.of("/usr/bin/etcd"));
+    private RecoverGates.JoinSupport joinSupport =
+            new RecoverGates.JoinSupport.Supported(Path.of("/usr/bin/etcd"), false);
     private DataState data = new DataState.Movable(List.of(Path.of("/data/member")), 10L << 30, 1L << 30);
 
     private ClusterFixture(int size, MemberId leader) {

@@ -2,6 +2,7 @@ package io.etcdagent.simulation.filesystem;
 
 import java.nio.file.attribute.BasicFileAttributeView;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.FileOwnerAttributeView;
 import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.GroupPrincipal;
 import java.nio.file.attribute.PosixFileAttributes;
@@ -12,7 +13,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** The attributes of an inode. It has only one timestamp, and is private to the user that runs the agent. */
-record InodeAttributes(Inode inode) implements PosixFileAttributes, BasicFileAttributeView {
+record InodeAttributes(Inode inode) implements PosixFileAttributes, BasicFileAttributeView, FileOwnerAttributeView {
 
     /** Returns an attribute of the {@code unix} view. */
     Object get(String attribute) {
@@ -84,6 +85,16 @@ record InodeAttributes(Inode inode) implements PosixFileAttributes, BasicFileAtt
     @Override
     public UserPrincipal owner() {
         return group();
+    }
+
+    @Override
+    public UserPrincipal getOwner() {
+        return owner();
+    }
+
+    @Override
+    public void setOwner(UserPrincipal owner) {
+        throw new UnsupportedOperationException();
     }
 
     @Override

@@ -206,7 +206,7 @@ final class MemoryProvider extends FileSystemProvider {
 
     @Override
     public <V extends FileAttributeView> V getFileAttributeView(Path path, Class<V> type, LinkOption... options) {
-        return type.cast(new InodeAttributes(find(path).orElseThrow()));
+        return type.cast(new InodeAttributes(find(path.normalize()).orElseThrow()));
     }
 
     @Override
@@ -223,6 +223,13 @@ final class MemoryProvider extends FileSystemProvider {
             values.put(name, attributes.get(name));
         }
         return values;
+    }
+
+    /** There are no links. The file that stands for {@code /proc/PID/exe} leads to itself. */
+    @Override
+    public Path readSymbolicLink(Path link) throws IOException {
+        require(link);
+        return link;
     }
 
     @Override

@@ -150,7 +150,10 @@ public final class SimulatedPlatform extends Platform {
                         List.of(path(SimulatedDisk.UNIT_FILE)),
                         List.of(path(SimulatedDisk.SETTINGS_FILE)),
                         Optional.empty(),
-                        Optional.empty(),
+                        host.unit().hasWrapper()
+                                ? Optional.of(new EtcdCommand(
+                                        List.of("/usr/bin/docker", "run"), "in ExecStart", Map.of(), false))
+                                : Optional.empty(),
                         Optional.empty()),
                 Optional.empty(),
                 false,

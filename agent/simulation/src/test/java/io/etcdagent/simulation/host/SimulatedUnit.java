@@ -197,6 +197,10 @@ public final class SimulatedUnit implements EtcdUnit {
         wrapperDelay = delay;
     }
 
+    boolean hasWrapper() {
+        return !wrapperDelay.isZero();
+    }
+
     /** Sets whether etcd starts at boot. */
     public void setEnabled(boolean newEnabled) {
         enabled = newEnabled;
@@ -384,7 +388,7 @@ public final class SimulatedUnit implements EtcdUnit {
     }
 
     private void handleExit(EtcdExit exit) {
-        if (wrapperDelay.isZero()) {
+        if (!hasWrapper()) {
             handleMainProcessExit(exit);
             return;
         }
@@ -557,7 +561,7 @@ public final class SimulatedUnit implements EtcdUnit {
         if (stopping && scheduler.nanos() >= stopStartsAtNanos) {
             return ActiveState.DEACTIVATING;
         }
-        return node.isReady() || !wrapperDelay.isZero() ? ActiveState.ACTIVE : ActiveState.ACTIVATING;
+        return node.isReady() || hasWrapper() ? ActiveState.ACTIVE : ActiveState.ACTIVATING;
     }
 
     @Override

@@ -7,6 +7,8 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.simulation.etcd.EtcdNode;
+import io.etcdagent.simulation.filesystem.Content;
+import io.etcdagent.simulation.host.SimulatedDisk;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.invariants.Headlines;
 import io.etcdagent.simulation.kernel.Scheduler;
@@ -51,12 +53,15 @@ class RestartLoopSimulationTest {
                     .orElseThrow();
         }
 
-        private Shell.Output recoverDuringAttempt() {
+        private void awaitAttempt() {
             fixture.await("an attempt has ended", () -> victim.unit().activeState() == ActiveState.ACTIVATING);
             fixture.await(
                     "only the wrapper of the next is left",
                     () -> victim.unit().activeState() == ActiveState.ACTIVE
                             && fixture.node(victim).phase() == EtcdNode.Phase.DOWN);
+        }
+
+        private Shell.Output recover() {
             return shell.run(victim, "etcd-agentctl recover --yes");
         }
     }
@@ -64,7 +69,26 @@ class RestartLoopSimulationTest {
     @Test
     void recover_duringAttempt_waitsForItsEnd() {
         Scheduler.runMany(2, scheduler -> {
-            Shell.Output output = new Cluster(scheduler, SHORT_ATTEMPT).recoverDuringAttempt();
+            Cluster cluster = new Cluster(scheduler, SHORT_ATTEMPT);
+            cluster.awaitAttempt();
+
+            Shell.Output output = cluster.recover();
+
+            assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
+        });
+    }
+
+    /** While the container engine restarts etcd by itself, the agent cannot rule out that the WAL is in use. */
+    @Test
+    void recover_walIsInUseBetweenAttempts_waitsUntilItCanBeRead() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, Duration.ofSeconds(1));
+            cluster.awaitAttempt();
+            SimulatedDisk disk = cluster.victim.disk();
+            disk.delete("/proc", "locks");
+            scheduler.schedule(Duration.ofSeconds(18), () -> disk.write("/proc/locks", Content.EMPTY));
+
+            Shell.Output output = cluster.recover();
 
             assertEquals(Outcome.SUCCEEDED, output.outcome(), output.summary());
         });
@@ -73,7 +97,10 @@ class RestartLoopSimulationTest {
     @Test
     void recover_attemptOutlastsTheWait_doesNotStateTheCauseAsFact() {
         Scheduler.runMany(1, scheduler -> {
-            Shell.Output output = new Cluster(scheduler, Duration.ofSeconds(40)).recoverDuringAttempt();
+            Cluster cluster = new Cluster(scheduler, Duration.ofSeconds(50));
+            cluster.awaitAttempt();
+
+            Shell.Output output = cluster.recover();
 
             assertEquals(Outcome.REFUSED, output.outcome(), output.summary());
             assertTrue(output.summary().contains("Possible cause: The data of"), output.summary());

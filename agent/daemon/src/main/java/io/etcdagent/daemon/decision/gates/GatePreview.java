@@ -41,7 +41,7 @@ import java.util.stream.Stream;
 public final class GatePreview {
 
     private static final LockState FREE_LOCK = new LockState.Free();
-    private static final JoinSupport USABLE_BINARY = new JoinSupport.Supported(Path.of("etcd"));
+    private static final JoinSupport USABLE_BINARY = new JoinSupport.Supported(Path.of("etcd"), false);
     private static final DataState ENOUGH_SPACE = new DataState.Movable(List.of(), 0, 0);
 
     /** The gates of a join that do not depend on the joining host. */

@@ -115,7 +115,12 @@ public final class RecoverGates {
     /** Whether the agent can run a temporary etcd with the unit's peer settings to create the new member's data. */
     public sealed interface JoinSupport {
 
-        record Supported(Path program) implements JoinSupport {}
+        /**
+         * The agent can run that program.
+         *
+         * @param hostCommand whether the unit itself runs etcd through another program, such as a container engine
+         */
+        record Supported(Path program, boolean hostCommand) implements JoinSupport {}
 
         /** The unit runs etcd through another program, such as a container engine, and there is no host command. */
         record Wrapped(String reason) implements JoinSupport {}

@@ -65,10 +65,16 @@ public final class RecoverOperation extends MemberReplacement {
     /** The maximum time to wait for a gap between two invocations while etcd is in a restart loop. */
     private static final Duration RESTART_LOOP_TIMEOUT = Duration.ofSeconds(10);
 
+    /** The same, if a container engine may add attempts of its own, which leave fewer gaps. */
+    private static final Duration CONTAINER_LOOP_TIMEOUT = Duration.ofSeconds(30);
+
     private static final Duration POLL_INTERVAL = Duration.ofMillis(200);
 
     /** The verdict on the old data. Kept once the record is written, because stopping etcd changes the diagnosis. */
     private @Nullable DataVerdict verdict;
+
+    /** Whether the unit runs etcd through another program, according to the last evaluation. */
+    private boolean wrapped;
 
     public RecoverOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
         super(run, services, replacement);
@@ -120,10 +126,11 @@ public final class RecoverOperation extends MemberReplacement {
     @Override
     protected List<GateView> checkGates(GateStage stage) {
         Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
+        Deadline containerDeadline = run.time().after(CONTAINER_LOOP_TIMEOUT);
         while (true) {
             Optional<UnitState> before = readUnit();
             List<GateView> gates = evaluate(stage);
-            if (deadline.isExpired() || !isInconclusive(gates, before)) {
+            if ((wrapped ? containerDeadline : deadline).isExpired() || !isInconclusive(gates, before)) {
                 return gates;
             }
             try {
@@ -137,7 +144,8 @@ public final class RecoverOperation extends MemberReplacement {
 
     /**
      * Returns whether a local gate may have failed only because of a restart loop, in which etcd briefly listens and
-     * writes to its data. An evaluation that overlaps such an invocation sees a live member or changed files.
+     * writes to its data. An evaluation that overlaps such an invocation sees a live member or changed files. With
+     * {@code docker run --restart}, the engine goes on restarting etcd while systemd only waits for its own next attempt.
      *
      * @param before the state of the unit before the evaluation
      */
@@ -145,7 +153,8 @@ public final class RecoverOperation extends MemberReplacement {
         return hasLocalFailure(gates)
                 && readUnit()
                         .filter(after -> !before.equals(Optional.of(after))
-                                || after.isRetrying(run.time().now()))
+                                || after.isRetrying(run.time().now())
+                                || (wrapped && after.isAutoRestarting()))
                         .isPresent();
     }
 
@@ -170,6 +179,8 @@ public final class RecoverOperation extends MemberReplacement {
                 replacement.stagingEtcd().check(),
                 memberData.check(input.cluster().maxDbSize()),
                 input.spelling());
+        wrapped = context.joinSupport() instanceof RecoverGates.JoinSupport.Supported supported
+                && supported.hostCommand();
         List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
         gates.add(PreflightGate.checkReplacement(
                 localEtcd.runPreflight(), OperationKind.RECOVER, stage.overrides(), localEtcd.spelling()));

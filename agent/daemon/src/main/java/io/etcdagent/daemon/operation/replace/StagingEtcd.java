@@ -137,7 +137,7 @@ public final class StagingEtcd {
             }
         }
         return member.isPresent() && identity(member.get().settings()).equals(identity(nextStart.settings()))
-                ? new JoinSupport.Supported(nextStart.program())
+                ? new JoinSupport.Supported(nextStart.program(), nextStart.usesHostCommand())
                 : new JoinSupport.SettingsChanged();
     }
 

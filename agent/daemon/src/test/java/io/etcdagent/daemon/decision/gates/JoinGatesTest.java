@@ -155,7 +155,7 @@ final class JoinGatesTest {
         HostState host = new HostState(
                 own.unit(Optional.of(unit)).observation(),
                 ClusterFixture.configured(name, Optional.empty(), url),
-                new JoinSupport.Supported(Path.of("/usr/bin/etcd")),
+                new JoinSupport.Supported(Path.of("/usr/bin/etcd"), false),
                 data,
                 ClusterFixture.SPELLING);
         JoinContext context = new JoinContext(
