@@ -106,7 +106,7 @@ check_container_recovery() {
         assert check_backup "$victim"
 }
 
-# await_next_attempt HOST: returns early in an attempt of etcd's restart loop, while systemd calls the unit active.
+# await_next_attempt HOST: waits until the next attempt of etcd's restart loop has begun, and the unit is active.
 await_next_attempt() {
     on_host "$1" timeout 90 sh -c 'for state in auto-restart running; do
             until [ "$(systemctl show -p SubState --value etcd)" = "$state" ]; do sleep 0.1; done

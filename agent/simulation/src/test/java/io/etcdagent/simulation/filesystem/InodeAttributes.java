@@ -92,6 +92,7 @@ record InodeAttributes(Inode inode) implements PosixFileAttributes, BasicFileAtt
         return owner();
     }
 
+    /** Not simulated, because all files have the same owner. */
     @Override
     public void setOwner(UserPrincipal owner) {
         throw new UnsupportedOperationException();

@@ -140,7 +140,7 @@ class LostLinkSimulationTest {
     }
 
     @Test
-    void outdatedReport_revivedByFailedProbes_endsWithoutOnDemandCheck() {
+    void outdatedReport_afterFailedProbes_endsWithoutOnDemandCheck() {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
             cluster.fixture.etcd.network().outdatePeerStatus(cluster.followers.get(0));

@@ -92,7 +92,7 @@ public final class LinkProbe {
             if (succeeded && (onDemand || inactivePeers.keySet().stream().anyMatch(this::reportsLost))) {
                 return ATTENTIVE_MAX_AGE;
             }
-            // A failed probe revives a refuted report. The later it is seen, the longer that report outlasts the fault.
+            // A failed probe makes an inactive peer count as lost again, for a minute from the scrape that shows it.
             return succeeded && !inactivePeers.isEmpty() ? HEALTHY_PROBE_INTERVAL : ROUTINE_MAX_AGE;
         }
     }
@@ -121,7 +121,7 @@ public final class LinkProbe {
                 .filter(voter -> !voter.isLeader() && reportsActivePeers(voter))
                 .forEach(voter ->
                         followers.put(voter.member().id(), voter.endpoint().orElseThrow()));
-        // A refutation must outlast an election, or each one would revive an outdated report.
+        // A refutation must outlast an election, or each one would make an outdated report count again.
         scrapes.keySet().removeIf(id -> cluster.find(id).isEmpty());
         if (followers.size() < 2) {
             return cluster;
