@@ -22,6 +22,8 @@ import org.jspecify.annotations.Nullable;
  * @param subject the hook, the program, the backup or the other member that the request names
  * @param failure see {@link OperationRequest#failure}
  * @param repetition set if earlier attempts have ended in the same way without a change, and this one stands for them
+ * @param stoppedServices set if the operation has done its work on the member, but has failed because these services,
+ *     which depend on etcd, no longer run
  */
 @Json
 @RecordBuilder
@@ -47,7 +49,8 @@ public record OperationView(
         @Nullable String requestId,
         @Nullable String subject,
         @Nullable String failure,
-        @Nullable Repetition repetition) {
+        @Nullable Repetition repetition,
+        @Nullable List<String> stoppedServices) {
 
     /**
      * A series of attempts.
@@ -70,6 +73,11 @@ public record OperationView(
     /** Returns the series that this operation ends, which may consist of it alone. */
     public Repetition attempts() {
         return repetition == null ? new Repetition(1, startedAt) : repetition;
+    }
+
+    /** Returns whether the operation has done its work on the member, even if a service beside it has stopped. */
+    public boolean hasDoneItsWork() {
+        return state == OperationState.SUCCEEDED || stoppedServices != null;
     }
 
     /** Returns whether this is a stop or a guarded job that has no second result. A start may have ended it instead. */

@@ -157,7 +157,7 @@ class RebuildPlannerTest {
                     null,
                     null,
                     null,
-                    null);
+                    null, null);
             return new Candidate(new NamedHost(name), health, dryRun, data);
         }
 

@@ -96,6 +96,7 @@ final class ResponseFixtures {
                 null,
                 null,
                 null,
+                null,
                 null);
     }
 
@@ -117,6 +118,7 @@ final class ResponseFixtures {
                 null,
                 targetCluster,
                 skipped,
+                null,
                 null,
                 null,
                 null,

@@ -543,7 +543,7 @@ public final class Agent implements AutoCloseable {
                 new OperationCatalog(services, replacement, storage)::specOf,
                 host.bootIdSource(),
                 new DependentServices(
-                        services.localEtcd().unit(), config.stateDirectory().resolve("dependents.json")),
+                        host.unit(), config.stateDirectory().resolve("dependents.json"), config.verifyTimeout(), time),
                 new OperationHistory(config.stateDirectory().resolve("operations"), Optional.of(incidents), time),
                 counters::trackOperation,
                 time);

@@ -245,7 +245,7 @@ public final class RebuildScreen implements Operator {
                                 .withNext(stepToContinue())
                                 .withNext(remainingSteps(result)),
                         obstacles);
-            case COMPLETE -> report(ExitCode.OK, describeCluster(result), obstacles);
+            case COMPLETE -> report(obstacles.isEmpty() ? ExitCode.OK : ExitCode.FAILED, describeCluster(result), obstacles);
         };
     }
 

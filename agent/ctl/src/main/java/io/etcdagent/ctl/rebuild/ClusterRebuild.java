@@ -58,6 +58,9 @@ public final class ClusterRebuild {
     /** What the agents have left to the operator so far. */
     private final List<NextStep> remainingSteps = new ArrayList<>();
 
+    /** The hosts on which a service no longer runs. They do not hold up the joins, which the cluster needs all the same. */
+    private final List<Obstacle> lostServices = new ArrayList<>();
+
     /** Creates the procedure. See {@link RebuildPlanner#RebuildPlanner} for the request and {@code givenUp}. */
     public ClusterRebuild(List<Host> hosts, Operator operator, OperationRequest request, Optional<String> givenUp) {
         this.hosts = List.copyOf(hosts);
@@ -365,7 +368,7 @@ public final class ClusterRebuild {
         return new RebuildResult(
                 obstacles.isEmpty() ? Status.COMPLETE : Status.JOINS_REMAIN,
                 plan,
-                obstacles,
+                Stream.concat(obstacles.stream(), lostServices.stream()).toList(),
                 Optional.ofNullable(join.cluster()),
                 List.copyOf(remainingSteps));
     }
@@ -394,16 +397,19 @@ public final class ClusterRebuild {
     // ---- requests ----
 
     /** Runs an operation, and throws unless it succeeds. See {@link Obstacle#of} for {@code failure}. */
-    private static OperationView require(Host host, OperationRequest operation, String failure)
+    private OperationView require(Host host, OperationRequest operation, String failure)
             throws HostException, InterruptedException {
         return awaitSuccess(host, host.submit(operation), failure);
     }
 
-    private static OperationView awaitSuccess(Host host, OperationView running, String failure)
+    private OperationView awaitSuccess(Host host, OperationView running, String failure)
             throws HostException, InterruptedException {
         OperationView result = host.await(running);
-        if (result.state() != OperationState.SUCCEEDED) {
+        if (!result.hasDoneItsWork()) {
             throw new HostException(Obstacle.of(host, failure, result), false);
+        }
+        if (result.stoppedServices() != null) {
+            lostServices.add(Obstacle.of(host, Objects.requireNonNull(result.notice()).summary()));
         }
         return result;
     }
@@ -414,7 +420,7 @@ public final class ClusterRebuild {
         List<HostException> failures = new ArrayList<>();
         List<Obstacle> obstacles = new ArrayList<>();
         runOnAll(selected, operation, failures).forEach((host, result) -> {
-            if (result.state() != OperationState.SUCCEEDED) {
+            if (!result.hasDoneItsWork()) {
                 obstacles.add(Obstacle.of(host, failure, result));
             } else {
                 keepShellSteps(host, result);

@@ -7,7 +7,7 @@ import java.util.Optional;
 /**
  * How a run of the procedure has ended.
  *
- * @param obstacles why it did not complete
+ * @param obstacles why it did not complete, and the services that no longer run
  * @param clusterId the ID of the new cluster, once that is known to exist
  * @param remainingSteps what the agents have left to the operator, such as enabling a unit
  */

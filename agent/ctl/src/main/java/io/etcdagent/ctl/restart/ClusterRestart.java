@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -63,7 +64,7 @@ public final class ClusterRestart {
         return List.copyOf(done);
     }
 
-    /** Returns the hosts that still need the task. One that has not returned from its reboot is in neither list. */
+    /** Returns the hosts that still need the task. One that has not returned from its reboot, or has lost a service, is in neither list. */
     public List<Agent> remaining() {
         return List.copyOf(remaining);
     }
@@ -113,7 +114,32 @@ public final class ClusterRestart {
         if (task.reboot() && (reported == ExitCode.OK || reported == ExitCode.UNREACHABLE)) {
             return awaitBoot(agent, reported);
         }
-        return reported == ExitCode.UNREACHABLE ? resultUnknown(agent) : reported;
+        if (reported == ExitCode.UNREACHABLE) {
+            return resultUnknown(agent);
+        }
+        if (reported == ExitCode.OK) {
+            // The command may have begun a reboot, after which a service can be missing.
+            return console.isInterrupted() ? reported : awaitBoot(agent, reported);
+        }
+        try {
+            findLastOperation(agent).ifPresent(last -> skipIfOnlyServicesFailed(agent, last));
+        } catch (CommandException ignored) {
+            // The host remains on the list.
+        }
+        return reported;
+    }
+
+    private Optional<OperationView> findLastOperation(Agent agent) throws CommandException {
+        return agent.operations().stream().filter(task::includes).findFirst();
+    }
+
+    /** Takes a host off the list whose work is done, although a service has stopped. Repeating it would stop that again. */
+    private void skipIfOnlyServicesFailed(Agent agent, OperationView last) {
+        if (last.stoppedServices() != null
+                && last.failure() == null
+                && (!task.reboot() || last.kind().endsWithBoot())) {
+            remaining.remove(agent);
+        }
     }
 
     private ExitCode awaitBoot(Agent agent, ExitCode reported) throws InterruptedException {
@@ -122,10 +148,7 @@ public final class ClusterRestart {
         Duration nextReport = console.elapsed().plus(REPORT_INTERVAL.dividedBy(2));
         while (!console.isInterrupted() && console.elapsed().compareTo(deadline) < 0) {
             try {
-                OperationView last = agent.operations().stream()
-                        .filter(task::includes)
-                        .findFirst()
-                        .orElse(null);
+                OperationView last = findLastOperation(agent).orElse(null);
                 if (last == null || (last.state() != OperationState.RUNNING && !last.awaitsBoot())) {
                     return conclude(agent, last, reported);
                 }
@@ -168,13 +191,18 @@ public final class ClusterRestart {
 
     /** Judges by the task's last operation on the host. A boot alone proves nothing: it may be another operator's, or a crash. */
     private ExitCode conclude(Agent agent, @Nullable OperationView last, ExitCode reported) {
-        if (last != null && last.kind() == OperationKind.STOP_FOR_REBOOT && !last.skipped()) {
+        if (last != null
+                && ((last.kind() == OperationKind.STOP_FOR_REBOOT && !last.skipped())
+                        || last.stoppedServices() != null)) {
             agent.showResult(last);
+            skipIfOnlyServicesFailed(agent, last);
             return ExitCode.of(last.state());
         }
         // No reboot was required, or the command has made it.
         boolean succeeded = reported == ExitCode.OK
-                && (last == null ? task.options().ifRequired() : last.state() == OperationState.SUCCEEDED);
+                && (last == null
+                        ? !task.reboot() || task.options().ifRequired()
+                        : last.state() == OperationState.SUCCEEDED);
         return succeeded ? ExitCode.OK : resultUnknown(agent);
     }
 

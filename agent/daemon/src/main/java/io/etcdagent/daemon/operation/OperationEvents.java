@@ -157,6 +157,11 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         source = newSource;
     }
 
+    /** Sets {@link OperationView#stoppedServices}. The value is published with the next event. */
+    public synchronized void setStoppedServices(List<String> names) {
+        view = view.toBuilder().stoppedServices(names).build();
+    }
+
     /** Announces a phase. A client decides which phases are worth a line. */
     public synchronized void enterPhase(Phase phase, String message) {
         updateProgress(phase, message, List.of(), /* minor= */ true);

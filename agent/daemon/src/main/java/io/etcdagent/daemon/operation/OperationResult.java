@@ -71,6 +71,11 @@ public record OperationResult(
         return new OperationResult(state, newNotice, gates, unfinished, space, skipped);
     }
 
+    /** Returns a copy that has failed, for an operation whose own steps may have succeeded. */
+    public OperationResult asFailure(Notice newNotice) {
+        return new OperationResult(OperationState.FAILED, newNotice, gates, unfinished, space, /* skipped= */ false);
+    }
+
     public OperationResult withDetail(String detail) {
         return withNotice(notice.withDetail(detail));
     }

@@ -43,7 +43,7 @@ final class RestoreWindow {
     /** Notes an event of a local operation. */
     void onOperation(OperationView operation, long nanos) {
         if (step != null && !step.requestKey().equals(operation.requestKey())) {
-            if (awaitsClient(step) || step.state() != OperationState.SUCCEEDED) {
+            if (awaitsClient(step) || !step.hasDoneItsWork()) {
                 close(step);
             } else if (!operation.kind().isPartOfRebuild()) {
                 // The restore is done, and the next health check has yet to see that.
@@ -86,7 +86,7 @@ final class RestoreWindow {
     }
 
     private void close(OperationView last) {
-        tracker.endWithholding(/* planned= */ last.state() == OperationState.SUCCEEDED && !awaitsClient(last));
+        tracker.endWithholding(/* planned= */ last.hasDoneItsWork() && !awaitsClient(last));
         step = null;
     }
 }

@@ -74,8 +74,16 @@ public interface EtcdUnit {
         return List.of();
     }
 
-    /** Returns the sorted names of the running services that depend on etcd, directly or through other services. */
-    default List<String> runningDependents() throws UnitException {
+    /**
+     * A service that depends on etcd, and runs or is on its way to.
+     *
+     * @param active false while it starts, or waits for its turn or for an automatic restart
+     * @param invocationId changes with every start
+     */
+    record Dependent(String name, boolean active, String invocationId) {}
+
+    /** Returns the services that depend on etcd, directly or through other services, unless they are stopped. */
+    default List<Dependent> dependents() throws UnitException {
         return List.of();
     }
 

@@ -194,28 +194,31 @@ public final class SystemdUnit implements EtcdUnit {
         return running.stream().sorted().toList();
     }
 
-    /** {@inheritDoc} Omits the agent's own units, and jobs that end by themselves (Type=oneshot). */
+    /** {@inheritDoc} Omits the agent's own units, and those that a timer or a socket starts on demand. */
     @Override
-    public List<String> runningDependents() throws UnitException {
-        List<String> query = Stream.concat(Stream.of("ActiveState", "Type", "Job"), DEPENDENTS.stream())
+    public List<Dependent> dependents() throws UnitException {
+        List<String> query = Stream.concat(
+                        Stream.of("ActiveState", "InvocationID", "Job", "TriggeredBy"), DEPENDENTS.stream())
                 .toList();
         List<UnitName> services = new ArrayList<>(List.of(unit));
-        List<String> running = new ArrayList<>();
+        List<Dependent> found = new ArrayList<>();
         for (int index = 0; index < services.size() && index <= MAX_DEPENDENTS; index++) {
             UnitName service = services.get(index);
             ServiceProperties properties = ServiceProperties.read(systemctl, service, query);
             String state = properties.get("ActiveState");
-            // Right after a boot, a service may still be waiting for its turn.
-            boolean starting = state.equals("activating") || (state.equals("inactive") && properties.hasJob());
-            boolean runs = starting ? !properties.get("Type").equals("oneshot") : !STOPPED_STATES.contains(state);
-            if (!service.equals(unit) && runs) {
-                running.add(service.value());
+            boolean down = STOPPED_STATES.contains(state);
+            boolean onDemand =
+                    !properties.values().getOrDefault("TriggeredBy", "").isEmpty();
+            // Right after a boot, a service may still be waiting for its turn. One that is stopping may be restarted.
+            if (!service.equals(unit) && !onDemand && (!down || properties.hasJob() || state.equals("deactivating"))) {
+                found.add(new Dependent(
+                        service.value(), !down && !state.equals("activating"), properties.get("InvocationID")));
             }
             services.addAll(dependentServices(properties)
-                    .filter(found -> !services.contains(found))
+                    .filter(next -> !services.contains(next))
                     .toList());
         }
-        return running.stream().sorted().toList();
+        return found;
     }
 
     private static Stream<UnitName> dependentServices(ServiceProperties properties) {

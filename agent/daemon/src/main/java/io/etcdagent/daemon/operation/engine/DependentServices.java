@@ -2,29 +2,42 @@ package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.EtcdUnit.Dependent;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.StateFile;
+import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.systemd.UnitName;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds the services that depend on etcd and have not survived its absence. The agent never stops them, but one may
- * exit without etcd, and systemd gives up on it if etcd cannot start then. They are only reported: the agent may not
- * start them, and no outcome depends on them.
+ * Finds the services that depend on etcd and have not survived an operation. The agent never stops them, but one may
+ * exit without etcd, be broken by the caller's command, or not start at boot. That fails the operation, so that the same
+ * work is not done on the other hosts. The agent may not start them.
  *
  * <p>The list is saved, because a maintenance spans several operations, and the agent may be upgraded in between.
  * Confined to the worker thread of {@link Operations}.
  */
 public final class DependentServices {
-
     private static final Logger log = LoggerFactory.getLogger(DependentServices.class);
+
+    /**
+     * How long a service that has been started anew must stay active. With Type=simple, systemd calls even a service
+     * active that exits at once (systemd.service(5)).
+     */
+    private static final Duration MIN_UPTIME = Duration.ofSeconds(10);
 
     /** The content of the file: the services that ran before etcd was stopped. */
     @Json
@@ -32,11 +45,23 @@ public final class DependentServices {
 
     private final EtcdUnit unit;
     private final StateFile<SavedServices> file;
+    private final Duration startTimeout;
+    private final Time time;
     private List<String> expected;
 
-    public DependentServices(EtcdUnit unit, Path path) {
+    /** The services as this process has last seen them. */
+    private List<Dependent> previous = List.of();
+
+    /**
+     * Loads the saved list.
+     *
+     * @param startTimeout how long to wait for a service that is starting, or that systemd keeps restarting
+     */
+    public DependentServices(EtcdUnit unit, Path path, Duration startTimeout, Time time) {
         this.unit = unit;
         this.file = new StateFile<>(path, SavedServices.class);
+        this.startTimeout = startTimeout;
+        this.time = time;
         // The names end up in a command for root, so they are validated.
         this.expected = file.read(saved -> saved.names().stream()
                         .map(name -> new UnitName(name).value())
@@ -52,8 +77,13 @@ public final class DependentServices {
     void remember(boolean continuing) {
         List<String> earlier = continuing ? expected : List.of();
         try {
-            expect(Stream.concat(earlier.stream(), unit.runningDependents().stream())
+            List<Dependent> active =
+                    unit.dependents().stream().filter(Dependent::active).toList();
+            // A service that was restarted since the earlier operation has yet to show that it stays up.
+            previous = continuing ? previous : active;
+            expect(Stream.concat(earlier.stream(), active.stream().map(Dependent::name))
                     .distinct()
+                    .sorted()
                     .toList());
         } catch (UnitException e) {
             log.warn("Cannot list the services that depend on etcd: {}", e.getMessage());
@@ -61,28 +91,73 @@ public final class DependentServices {
         }
     }
 
+    /** Returns whether {@link #verify} has any service to check. */
+    boolean expectsAny() {
+        return !expected.isEmpty();
+    }
+
     /**
-     * Adds the services that no longer run to a result, once. While etcd is down, that is left to a later operation,
-     * because starting them would start etcd too.
+     * Fails a result if a service no longer runs, once. While etcd is down, that is left to a later operation, because
+     * starting them would start etcd too.
+     *
+     * @param done whether the member's own work is done. Otherwise the services are named, but not waited for
      */
-    Notice report(Notice result) {
+    OperationResult verify(OperationResult result, boolean done, OperationEvents events) throws InterruptedException {
+        List<String> stopped;
         try {
-            if (expected.isEmpty() || unit.state().isDown()) {
+            UnitState etcd = expectsAny() ? unit.state() : null;
+            if (etcd == null || etcd.isDown()) {
                 return result;
             }
-            List<String> running = unit.runningDependents();
-            List<String> stopped =
-                    expected.stream().filter(name -> !running.contains(name)).toList();
-            expect(List.of());
-            if (stopped.isEmpty()) {
-                return result;
-            }
-            return result.withDetail(String.join(", ", stopped) + " ran before, but no longer "
-                            + (stopped.size() == 1 ? "does." : "do."))
-                    .withNext(NextStep.here("To start what stopped with etcd", UnitSpelling.startServices(stopped)));
+            // A service may be waiting for an etcd that is not ready.
+            stopped = done && etcd.isActive() ? awaitServices(events) : findMissing(unit.dependents());
         } catch (UnitException e) {
-            return result.withDetail("Cannot check the services that depend on etcd: " + e.getMessage());
+            Notice notice =
+                    result.notice().withDetail("Cannot check the services that depend on etcd: " + e.getMessage());
+            return done ? result.asFailure(notice) : result.withNotice(notice);
         }
+        expect(List.of());
+        if (stopped.isEmpty()) {
+            return result;
+        }
+        String fact = String.join(", ", stopped) + " ran on " + events.view().memberName() + " before, but no longer "
+                + (stopped.size() == 1 ? "does." : "do.");
+        NextStep start = NextStep.here(
+                stopped.size() == 1 ? "To start it" : "To start them", UnitSpelling.startServices(stopped));
+        if (!done) {
+            return result.withNotice(result.notice().withDetail(fact).withNext(start));
+        }
+        events.setStoppedServices(stopped);
+        return result.asFailure(Notice.of(fact)
+                .withDetail(result.notice().summary())
+                .withDetails(result.notice().details())
+                .withNext(start)
+                .withNext(result.notice().next()));
+    }
+
+    /** Waits until each expected service has stopped or has stayed up, and returns those that have not stayed up. */
+    private List<String> awaitServices(OperationEvents events) throws UnitException, InterruptedException {
+        Deadline deadline = time.after(startTimeout);
+        while (true) {
+            List<Dependent> current = unit.dependents();
+            List<Dependent> steady = current.stream()
+                    .filter(service -> service.active() && previous.contains(service))
+                    .toList();
+            List<String> starting = new ArrayList<>(findMissing(steady));
+            starting.removeAll(findMissing(current));
+            if (starting.isEmpty() || deadline.isExpired()) {
+                return findMissing(steady);
+            }
+            previous = current;
+            events.reportProgress("waiting for " + String.join(", ", starting) + " to start and stay up");
+            events.recordHeartbeat();
+            time.signal().await(MIN_UPTIME);
+        }
+    }
+
+    private List<String> findMissing(List<Dependent> services) {
+        List<String> names = services.stream().map(Dependent::name).toList();
+        return expected.stream().filter(name -> !names.contains(name)).toList();
     }
 
     private void expect(List<String> names) {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.engine;
 
+import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
@@ -591,7 +592,10 @@ public final class Operations implements AutoCloseable {
             }
             // The planner knows only this host, and would contradict the client that coordinates a rebuild.
             result = isCoordinated(request) ? result : withPlan(result, tracked.view());
-            registry.complete(tracked, affectsDependents(request) ? withDependents(result) : result);
+            if (affectsDependents(request) && endsMaintenance(result)) {
+                result = dependents.verify(result, result.state() == OperationState.SUCCEEDED, tracked.events());
+            }
+            registry.complete(tracked, result);
         } finally {
             synchronized (this) {
                 // The next operation may already have been accepted.
@@ -661,11 +665,12 @@ public final class Operations implements AutoCloseable {
         return !request.dryRun() && (request.kind().stopsEtcd() || request.kind() == OperationKind.START);
     }
 
-    private OperationResult withDependents(OperationResult result) {
-        boolean tooEarly = result.unfinished()
-                || result.state() == OperationState.REFUSED
-                || pendingWork() instanceof PendingWork.Maintenance;
-        return tooEarly ? result : result.withNotice(dependents.report(result.notice()));
+    /** Returns false if a later operation, or crash recovery, has yet to bring the member back. */
+    private boolean endsMaintenance(OperationResult result) {
+        PendingWork pending = pendingWork();
+        return result.state() == OperationState.REFUSED
+                ? pending instanceof PendingWork.None
+                : !result.unfinished() && !(pending instanceof PendingWork.Maintenance);
     }
 
     private static Notice internalError(String activity, RuntimeException e) {
@@ -772,7 +777,7 @@ public final class Operations implements AutoCloseable {
     }
 
     /** Publishes the outcome of the operations that an agent restart has interrupted, or a boot or a job has ended. */
-    private void completeInterruptedOperations(PendingWork pending) {
+    private void completeInterruptedOperations(PendingWork pending) throws InterruptedException {
         List<TrackedOperation> interrupted =
                 registry.all().stream().filter(Operations::awaitsOutcome).toList();
         if (interrupted.isEmpty()) {
@@ -800,10 +805,16 @@ public final class Operations implements AutoCloseable {
     }
 
     /** Publishes what has become of an operation, whose checkpoint is null if another has replaced it. */
-    private void publishOutcome(OperationEvents events, @Nullable OperationCheckpoint checkpoint, PendingWork pending) {
-        OperationResult result = OperationHistory.resultAfterAgentRestart(events.view(), checkpoint, pending);
+    private void publishOutcome(OperationEvents events, @Nullable OperationCheckpoint checkpoint, PendingWork pending) throws InterruptedException {
+ OperationResult result = OperationHistory.resultAfterAgentRestart(events.view(), checkpoint, pending);
         if (checkpoint != null && !checkpoint.isRunning()) {
-            events.complete(checkpoint.phase(), result.withNotice(dependents.report(result.notice())));
+            if (dependents.expectsAny() && !checkpoint.kind().isGuard()) {
+                // This can take minutes, during which a rollout must not take its step for done.
+                setPendingWork(new PendingWork.Cleanup(Notice.of("The agent is checking the services that depend on etcd."), /* done= */ true));
+                boolean done = result.state() == OperationState.SUCCEEDED || checkpoint.outcome() == OperationOutcome.RESTARTED;
+                result = dependents.verify(result, done, events);
+            }
+            events.complete(checkpoint.phase(), result);
         } else if (checkpoint != null
                 && checkpoint.kind().endsWithBoot()
                 && bootIdSource.hasRebootedSince(checkpoint.bootId())) {

@@ -118,7 +118,9 @@ final class OperatorRequest {
         }
         // A command that is repeated after an interruption has a new ID.
         boolean open = outcome() == RequestOutcome.UNFINISHED
-                || (outcome() == RequestOutcome.FAILED && has(OperationKind.STOP_FOR_REBUILD));
+                || (outcome() == RequestOutcome.FAILED
+                        && has(OperationKind.STOP_FOR_REBUILD)
+                        && !last.hasDoneItsWork());
         return open
                 && switch (next.kind()) {
                     case START, JOIN, RELEASE -> true;

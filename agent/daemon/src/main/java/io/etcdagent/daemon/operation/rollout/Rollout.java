@@ -354,6 +354,22 @@ public record Rollout(
         return pause(new RolloutPause(null, cause.text(), now), notice);
     }
 
+    /**
+     * Suspends the rollout after a step whose member is done, but has lost a service beside it. A retry of that step would
+     * only stop the service again.
+     */
+    Rollout suspendAfter(RolloutMemberView member, OperationView operation, String now) {
+        Rollout updated = withMember(withState(member, RolloutMemberState.SUCCEEDED, operation, now));
+        Notice cause = Notice.of(Objects.requireNonNull(operation.notice()).summary())
+                .withNext(RolloutNextSteps.LAST_FAILURE.on(label(member)));
+        if (!isActive()) {
+            return updated;
+        }
+        return updated.view.membersInState(RolloutMemberState.PENDING).isEmpty()
+                ? updated.end(RolloutState.FAILED, cause.asCauseOf(title() + " failed on its last member."), now)
+                : updated.pauseAutomatically(cause, now);
+    }
+
     private Rollout pause(RolloutPause pause, Notice notice) {
         return withView(
                 view.toBuilder().state(RolloutState.PAUSED).notice(notice).pause(pause));

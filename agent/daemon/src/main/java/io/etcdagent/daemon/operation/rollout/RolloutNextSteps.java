@@ -28,8 +28,10 @@ final class RolloutNextSteps {
     static final NextStep HOOK_OUTPUT =
             NextStep.here("To see the hook's output", new Shell("journalctl -u 'etcd-agent-hook@*'"));
 
+    static final NextStep LAST_FAILURE = NextStep.here("To see how to start it", Show.LAST_FAILURE);
+
     private static final List<NextStep> ALLOWED =
-            List.of(ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT, PendingRestart.RELOAD);
+            List.of(LAST_FAILURE, ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT, PendingRestart.RELOAD);
 
     private RolloutNextSteps() {}
 

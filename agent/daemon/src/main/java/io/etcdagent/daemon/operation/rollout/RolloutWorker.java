@@ -400,6 +400,10 @@ final class RolloutWorker {
                     Notice.of("Not stopped, because the rollout was " + cause + "."));
             return;
         }
+        if (operation.state() == OperationState.FAILED && operation.hasDoneItsWork()) {
+            write(rollout.suspendAfter(localMember, operation, time.timestamp()));
+            return;
+        }
         RolloutMemberState state = switch (operation.state()) {
             case RUNNING -> RolloutMemberState.RUNNING;
             case SUCCEEDED -> operation.skipped() ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
@@ -445,6 +449,13 @@ final class RolloutWorker {
                     .withNext(RolloutNextSteps.LIST_OPERATIONS)
                     .withNext(RolloutNextSteps.HOOK_OUTPUT);
             report(rollout, localMember, RolloutMemberState.FAILED, notice);
+            return;
+        }
+        Optional<OperationView> lostServices = operations.list().stream()
+                .filter(operation -> rollout.id().equals(operation.requestId()) && operation.stoppedServices() != null)
+                .findFirst();
+        if (lostServices.isPresent()) {
+            reportOperation(rollout, localMember, lostServices.get());
             return;
         }
         switch (outcome) {

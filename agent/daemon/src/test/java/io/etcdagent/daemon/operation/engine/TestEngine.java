@@ -215,7 +215,7 @@ public final class TestEngine {
                 services(),
                 newCatalog()::specOf,
                 () -> EngineFixture.BOOT_ID,
-                new DependentServices(services().localEtcd().unit(), historyDirectory.resolve("dependents")),
+                new DependentServices(services().localEtcd().unit(), historyDirectory.resolve("dependents"), Duration.ZERO, time),
                 new OperationHistory(historyDirectory, Optional.empty(), time),
                 kind -> event -> {},
                 time);
