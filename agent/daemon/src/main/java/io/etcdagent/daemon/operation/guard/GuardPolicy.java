@@ -146,7 +146,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         Optional<Disruption> otherRecord = Optional.ofNullable(lock.record()).filter(record -> !isLocal(record));
         boolean hasOwnRecord = lock.record() != null && otherRecord.isEmpty();
         Optional<Disruption> inProgress = otherRecord
-                .filter(record -> endsByItself(record, lock.recordAge()))
+                .filter(record -> mustAwait(record, lock.recordAge(), request.job()))
                 .or(() -> Optional.ofNullable(lock.holder())
                         .filter(holder -> !hasOwnRecord && !holder.kind().createsNewMember()));
         if (inProgress.isPresent() && !request.lastAttempt()) {
@@ -201,17 +201,18 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     }
 
     /**
-     * Returns whether a restart or a reboot is under way. Other operations hold the lock for as long as they make
-     * progress.
+     * Returns whether a job waits for another member's record. A restart does so only for a restart or a reboot, because
+     * other operations hold the lock for as long as they make progress. A reboot waits for any record: its etcd serves
+     * until the other services have stopped, so the other member's gates would not notice that it is going down.
      */
-    private boolean endsByItself(Disruption record, Duration age) {
+    private boolean mustAwait(Disruption record, Duration age, Job job) {
         boolean outlastsLock = record.kind() == OperationKind.GUARD
                 || record.kind() == OperationKind.REBOOT_LOCK
                 || (record.kind() == OperationKind.RESTART && record.phase() == Phase.HOOK);
         // The record of a member that stays up belongs to an agent that cannot remove it.
         boolean up = otherVoters().stream().anyMatch(voter -> isFor(record, voter.id()) && !isDown(cluster, voter));
         Duration timeout = up && record.kind() == OperationKind.GUARD ? RESTART_TIMEOUT : REBOOT_TIMEOUT;
-        return outlastsLock && age.compareTo(timeout) < 0;
+        return (outlastsLock || job == Job.REBOOT) && age.compareTo(timeout) < 0;
     }
 
     /**
