@@ -8,10 +8,15 @@ import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.ChildProcesses;
 import java.io.IOException;
+import java.io.Reader;
 import java.lang.ProcessBuilder.Redirect;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
+import java.util.Properties;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 
@@ -19,6 +24,9 @@ import java.util.stream.Collectors;
 record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruption) implements MemberRestart.Machine {
 
     private static final Duration REBOOT_REQUEST_TIMEOUT = Duration.ofMinutes(2);
+
+    /** Where logind keeps a scheduled shutdown: its MODE, and in USEC its time in microseconds since the epoch. */
+    private static final Path SCHEDULED_SHUTDOWN = Path.of("/run/systemd/shutdown/scheduled");
 
     @Override
     public Optional<String> run(List<String> command) throws InterruptedException {
@@ -67,5 +75,22 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
     @Override
     public boolean isShuttingDown() throws InterruptedException {
         return Interruption.isHostShuttingDown();
+    }
+
+    @Override
+    public Optional<Duration> timeUntilShutdown() {
+        Properties schedule = new Properties();
+        try (Reader reader = Files.newBufferedReader(SCHEDULED_SHUTDOWN)) {
+            schedule.load(reader);
+        } catch (IOException e) {
+            return Optional.empty();
+        }
+        // "shutdown -k" only sends the warning.
+        return Optional.of(schedule.getProperty("USEC", ""))
+                .filter(micros -> micros.matches("\\d{1,18}")
+                        && !schedule.getProperty("MODE", "").startsWith("dry-"))
+                .map(micros ->
+                        Long.parseLong(micros) / 1_000_000 - Instant.now().getEpochSecond())
+                .map(seconds -> Duration.ofSeconds(Math.max(0, seconds)));
     }
 }
