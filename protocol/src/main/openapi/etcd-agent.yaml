@@ -1774,6 +1774,10 @@ components:
         subject: { type: string, description: "The hook, the program, the backup or the other member that the request names." }
         failure: { type: string, description: As in the request. }
         repetition: { $ref: "#/components/schemas/Repetition", description: Set if this operation also stands for earlier attempts. }
+        stoppedServices:
+          type: array
+          items: { type: string }
+          description: Set if the operation has done its work on the member, but has failed because these services, which depend on etcd, no longer run.
         gates:
           type: array
           description: |
@@ -1804,6 +1808,8 @@ components:
         bumpsRevision: { type: boolean, description: Whether the restore tool can make watch clients resynchronize by themselves. }
         stoppedFor: { type: string, description: "If etcd is kept from starting for a rebuild elsewhere, the name of that rebuild's member." }
         committed: { type: boolean, description: Whether an unfinished rebuild on this host may be past its point of no return. }
+        backupDigest: { type: string, description: "Identifies the requested backup by its content, if this host can read it." }
+        restoredDigest: { type: string, description: The same for the backup from which this host has created the cluster in which it serves. }
 
     SourceCondition:
       description: The condition of the member's data or of the backup. An unreadable file may well be intact.

@@ -13,6 +13,8 @@ import org.jspecify.annotations.Nullable;
  * @param bumpsRevision whether the restore tool can make watch clients resynchronize by themselves
  * @param stoppedFor if etcd is kept from starting for a rebuild elsewhere, the name of that rebuild's member
  * @param committed whether an unfinished rebuild on this host may be past its point of no return
+ * @param backupDigest identifies the requested backup by its content, if this host can read it
+ * @param restoredDigest the same for the backup from which this host has created the cluster in which it serves
  */
 @Json
 public record SourceDetails(
@@ -23,7 +25,9 @@ public record SourceDetails(
         long latestBackupRevision,
         boolean bumpsRevision,
         @Nullable String stoppedFor,
-        boolean committed) {
+        boolean committed,
+        @Nullable String backupDigest,
+        @Nullable String restoredDigest) {
 
     /** The condition of the member's data or of the backup. */
     public enum SourceCondition implements WireEnum {

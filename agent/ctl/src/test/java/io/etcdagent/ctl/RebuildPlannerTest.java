@@ -28,14 +28,13 @@ import io.etcdagent.protocol.SourceDetails;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import io.etcdagent.protocol.Verdict;
 import java.util.List;
-import java.util.Optional;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 
 class RebuildPlannerTest {
 
-    private record Request(boolean backup, Optional<String> givenUp, List<String> unreachable) {}
+    private record Request(boolean backup, List<String> unreachable) {}
 
     /** The planner needs only the name of a host. */
     private record NamedHost(String name) implements Host {
@@ -65,8 +64,8 @@ class RebuildPlannerTest {
         }
     }
 
-    private static final Request FROM_DATA = new Request(false, Optional.empty(), List.of());
-    private static final Request FROM_BACKUP = new Request(true, Optional.empty(), List.of());
+    private static final Request FROM_DATA = new Request(false, List.of());
+    private static final Request FROM_BACKUP = new Request(true, List.of());
 
     /** A host whose etcd is down, in the cluster of e1, e2 and e3. */
     private static final class Node {
@@ -80,6 +79,7 @@ class RebuildPlannerTest {
         private List<GateView> gates = List.of();
         private SourceCondition condition;
         private @Nullable String stoppedFor;
+        private String backupDigest = "file";
 
         Node(String name, long revision) {
             this.name = name;
@@ -134,7 +134,17 @@ class RebuildPlannerTest {
                     ResponseFixtures.HEALTHY_NODE,
                     null,
                     null);
-            SourceDetails details = new SourceDetails(condition, null, revision, null, 0, true, stoppedFor, false);
+            SourceDetails details = new SourceDetails(
+                    condition,
+                    null,
+                    revision,
+                    null,
+                    0,
+                    true,
+                    stoppedFor,
+                    false,
+                    revision == 0 ? null : backupDigest,
+                    rebuiltFrom == null ? null : "file");
             SourceView data = new SourceView(revision, 0, List.of(url(name)), rebuiltFrom, details);
             OperationView dryRun = new OperationView(
                     "op",
@@ -157,7 +167,8 @@ class RebuildPlannerTest {
                     null,
                     null,
                     null,
-                    null, null);
+                    null,
+                    null);
             return new Candidate(new NamedHost(name), health, dryRun, data);
         }
 
@@ -174,8 +185,7 @@ class RebuildPlannerTest {
         RebuildPlan plan = new RebuildPlanner(
                         Stream.of(hosts).map(Node::toCandidate).toList(),
                         absent,
-                        OperationRequest.newCluster(request.backup() ? "b.db" : null),
-                        request.givenUp())
+                        OperationRequest.newCluster(request.backup() ? "b.db" : null))
                 .plan();
         if (!plan.obstacles().isEmpty()) {
             return "refused: " + plan.obstacles().get(0).notice().summary();
@@ -222,21 +232,17 @@ class RebuildPlannerTest {
 
     @Test
     void plan_restoreWithUnreachableHost_refuses() {
-        assertRefused(
-                "Unreachable",
-                new Request(true, Optional.empty(), List.of("e3")),
-                new Node("e1", 7),
-                new Node("e2", 0));
+        assertRefused("Unreachable", new Request(true, List.of("e3")), new Node("e1", 7), new Node("e2", 0));
     }
 
     @Test
     void plan_onlyUnreachableHostMayHaveData_saysWhyItWasNotReached() {
-        assertRefused("Unreachable", new Request(false, Optional.empty(), List.of("e1")), new Node("e2", 0));
+        assertRefused("Unreachable", new Request(false, List.of("e1")), new Node("e2", 0));
     }
 
     @Test
     void plan_hostsAreUnreachable_namesEachOnce() {
-        Request request = new Request(false, Optional.empty(), List.of("e3.example", "spare"));
+        Request request = new Request(false, List.of("e3.example", "spare"));
 
         assertEquals(
                 "rebuild e1, join [e2], name [e2, e3, spare]", plan(request, new Node("e1", 50), new Node("e2", 0)));
@@ -265,21 +271,28 @@ class RebuildPlannerTest {
 
         assertEquals("keep e1, join [e3], name [e3]", plan(FROM_DATA, new Node("e3", 99), e1, e2));
         assertEquals("keep e1, join [e3], name [e3]", plan(FROM_BACKUP, new Node("e3", 0), e1, e2));
-        assertEquals("keep e1, join [], name []", plan(FROM_BACKUP, e1, e2));
+        assertEquals("keep e1, join [], name []", plan(FROM_DATA, e1, e2));
     }
 
     @Test
-    void plan_otherBackupOrClusterIsNamed_rebuildsAgain() {
+    void plan_restoreIsFinished_restoresAgain() {
+        Node e1 = new Node("e1", 7).rebuiltFrom(7, "e1", "e2");
         Node e2 = new Node("e2", 0).rebuiltFrom(7, "e1", "e2");
-        String again = "rebuild e1, join [e2], name [e1, e2]";
+        Node hasLeft = new Node("e3", 0).in("new", "e1", "e2");
+        Node stoppedByNextRestore = new Node("e2", 0).in("new", "e1", "e2");
+        stoppedByNextRestore.stoppedFor = "e1";
 
-        assertEquals(again, plan(FROM_BACKUP, new Node("e1", 8).rebuiltFrom(7, "e1", "e2"), e2));
-        assertEquals(
-                again,
-                plan(
-                        new Request(true, Optional.of("new"), List.of()),
-                        new Node("e1", 7).rebuiltFrom(7, "e1", "e2"),
-                        e2));
+        assertEquals("rebuild e1, join [e2], name [e1, e2]", plan(FROM_BACKUP, e1, e2));
+        assertEquals("rebuild e1, join [e2, e3], name [e1, e2, e3]", plan(FROM_BACKUP, e1, e2, hasLeft));
+        assertEquals("rebuild e1, join [e2], name [e1, e2]", plan(FROM_BACKUP, e1, stoppedByNextRestore));
+    }
+
+    @Test
+    void plan_otherFileOfSameRevision_doesNotCompleteUnfinishedRestore() {
+        Node e1 = new Node("e1", 7).rebuiltFrom(7, "e1");
+        e1.backupDigest = "other";
+
+        assertRefused("different clusters", FROM_BACKUP, e1, new Node("e2", 0));
     }
 
     @Test

@@ -102,7 +102,7 @@ final class KeySpaceFuzzTest {
                         List.of("ETCD_NAME"),
                         List.of(new FindingExchange.Entry("changed", List.of(), 0, "", "none", List.of("unit:"))))),
         LATEST_BACKUP(KEYS.latestBackup(), new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
-        REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, "c0"));
+        REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, "c0", null));
 
         private final String key;
         private final String sample;

@@ -33,7 +33,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -67,7 +66,7 @@ public final class RebuildScreen implements Operator {
     }
 
     /** Logs in to all hosts at once, and returns the procedure for them. Throws if none responds. */
-    public ClusterRebuild connect(Optional<String> givenUp) throws CommandException, InterruptedException {
+    public ClusterRebuild connect() throws CommandException, InterruptedException {
         Survey survey = Survey.of(hosts);
         if (survey.reports().isEmpty()) {
             survey.requireAll();
@@ -76,12 +75,12 @@ public final class RebuildScreen implements Operator {
                 .<Host>map(host -> new RemoteHost(ctl, host, survey))
                 .toList();
         return new ClusterRebuild(
-                remoteHosts, this, request.withRequestId(UUID.randomUUID().toString()), givenUp);
+                remoteHosts, this, request.withRequestId(UUID.randomUUID().toString()));
     }
 
-    public ExitCode run(Optional<String> givenUp) throws CommandException, IOException, InterruptedException {
+    public ExitCode run() throws CommandException, IOException, InterruptedException {
         try {
-            return report(connect(givenUp).run());
+            return report(connect().run());
         } catch (HostException e) {
             return report(ExitCode.REFUSED, refusal(), List.of(e.obstacle()));
         }
@@ -245,7 +244,8 @@ public final class RebuildScreen implements Operator {
                                 .withNext(stepToContinue())
                                 .withNext(remainingSteps(result)),
                         obstacles);
-            case COMPLETE -> report(obstacles.isEmpty() ? ExitCode.OK : ExitCode.FAILED, describeCluster(result), obstacles);
+            case COMPLETE ->
+                report(obstacles.isEmpty() ? ExitCode.OK : ExitCode.FAILED, describeCluster(result), obstacles);
         };
     }
 
@@ -357,21 +357,10 @@ public final class RebuildScreen implements Operator {
                 .sorted()
                 .collect(Collectors.joining(", "));
         boolean unchanged = plan.rebuilt() && plan.others().isEmpty();
-        Notice notice = Notice.of("The rebuilt cluster " + clusterId + " has the members " + members + "."
+        return Notice.of("The rebuilt cluster " + clusterId + " has the members " + members + "."
                         + (unchanged ? UNCHANGED : ""))
                 .withDetail("Any old data is in member.removed-* in each host's data directory.")
                 .withNext(remainingSteps(result));
-        if (unchanged && request.backup() != null) {
-            // It names the cluster, so that this command too can be repeated safely.
-            return notice.withNext(NextStep.forCaller(
-                            "It was restored from a backup of this revision. To restore this one anyway, and lose the writes since",
-                            ctl.commandLine()
-                                    .withoutConsent()
-                                    .setOption("--cluster", clusterId)
-                                    .toString())
-                    .optional());
-        }
-        return notice;
     }
 
     /** Returns what the operator must still do once the new cluster exists. */

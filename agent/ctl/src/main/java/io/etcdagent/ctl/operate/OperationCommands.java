@@ -209,10 +209,8 @@ public final class OperationCommands {
                 "Waits until the member is healthy, and fails on timeout. No other member is restarted until this"
                         + " one is healthy. Also releases the lock of a reboot that did not take place."
                         + " With a list in --host, starts all of them at once, as after an unfinished restore.",
-                "Refused if it is unsafe to start etcd: the data is missing, force-new-cluster is set, or the etcd version"
-                        + " is incompatible with the cluster. If the data is lost, run 'recover'"
-                        + " instead, which also"
-                        + " ends the maintenance."
+                "Refused if it is unsafe to start etcd: the data is missing or rolled back, force-new-cluster is set, or the etcd version"
+                        + " is incompatible with the cluster. If the data is lost, run 'recover' instead, which also ends the maintenance."
             },
             footer = {"  etcd-agentctl start", "  etcd-agentctl start --settle 30s"})
     public static final class StartCommand extends OperationCommand {
@@ -230,7 +228,7 @@ public final class OperationCommands {
                 return new OperationRunner(ctl).run(request);
             }
             new RebuildScreen(ctl, request.derive(OperationKind.REBUILD))
-                    .connect(Optional.empty())
+                    .connect()
                     .releaseStoppedMembers();
             return OperationRunner.runOnAll(ctl, request);
         }
@@ -332,16 +330,13 @@ public final class OperationCommands {
         @SuppressWarnings("unused") // Scripts may pass --yes, but only --accept-loss is consent.
         final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
-        ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup, @Nullable String cluster)
+        ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            if (cluster != null && ctl.hosts().size() == 1) {
-                throw CommandException.usage("--cluster needs a list in --host.");
-            }
             OperationRequest request = request(backup == null ? OperationKind.REBUILD : OperationKind.RESTORE)
                     .withBackup(backup == null ? null : RestoreFile.resolve(ctl, backup))
                     .withDryRun(dryRun);
             if (ctl.hosts().size() > 1) {
-                return new RebuildScreen(ctl, request).run(Optional.ofNullable(cluster));
+                return new RebuildScreen(ctl, request).run();
             }
             if (!request.restoresFile()) {
                 return rebuildOneHost(ctl, request);
@@ -377,7 +372,7 @@ public final class OperationCommands {
                         + " members whose data is given up, or pass them with --accept-loss.",
                 "With all hosts in --host, checks each of them, and restores and tests the backup while the cluster still"
                         + " serves. Only then does it stop the members, start a new cluster, and join the other hosts."
-                        + " After an interruption, run it again.",
+                        + " After an interruption, run it again. Once all hosts have joined, that restores the backup anew.",
                 "On one host, makes that host the first member of a new cluster. Refused while other members have a quorum."
             },
             footer = {
@@ -390,16 +385,10 @@ public final class OperationCommands {
         @Parameters(paramLabel = "BACKUP", description = "A file on this machine, or a name from 'backup list'")
         private String backup = "";
 
-        @Option(
-                names = "--cluster",
-                paramLabel = "ID",
-                description = "With several hosts: give up this cluster although it was restored from the same backup")
-        private @Nullable String cluster;
-
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            return rebuild(ctl, backup, cluster);
+            return rebuild(ctl, backup);
         }
     }
 
@@ -426,7 +415,7 @@ public final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            return rebuild(ctl, /* backup= */ null, /* cluster= */ null);
+            return rebuild(ctl, /* backup= */ null);
         }
     }
 

@@ -7,7 +7,6 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.SourceContents;
@@ -53,7 +52,6 @@ public final class ClusterRebuild {
     private final List<Host> hosts;
     private final Operator operator;
     private final OperationRequest request;
-    private final Optional<String> givenUp;
 
     /** What the agents have left to the operator so far. */
     private final List<NextStep> remainingSteps = new ArrayList<>();
@@ -61,12 +59,11 @@ public final class ClusterRebuild {
     /** The hosts on which a service no longer runs. They do not hold up the joins, which the cluster needs all the same. */
     private final List<Obstacle> lostServices = new ArrayList<>();
 
-    /** Creates the procedure. See {@link RebuildPlanner#RebuildPlanner} for the request and {@code givenUp}. */
-    public ClusterRebuild(List<Host> hosts, Operator operator, OperationRequest request, Optional<String> givenUp) {
+    /** Creates the procedure. See {@link RebuildPlanner#RebuildPlanner} for the request. */
+    public ClusterRebuild(List<Host> hosts, Operator operator, OperationRequest request) {
         this.hosts = List.copyOf(hosts);
         this.operator = operator;
         this.request = request;
-        this.givenUp = givenUp;
     }
 
     /**
@@ -129,8 +126,7 @@ public final class ClusterRebuild {
     public void releaseStoppedMembers() throws InterruptedException {
         List<HostException> absent = new ArrayList<>();
         List<Candidate> candidates = examine(findIdleHosts(absent), absent);
-        Optional<List<Candidate>> sources =
-                new RebuildPlanner(candidates, absent, request, givenUp).findSourcesToRelease();
+        Optional<List<Candidate>> sources = new RebuildPlanner(candidates, absent, request).findSourcesToRelease();
         if (sources.isPresent() && releaseAll(sources.get(), /* start= */ false).isEmpty()) {
             releaseAll(
                     candidates.stream().filter(Candidate::isStoppedForRebuild).toList(), /* start= */ false);
@@ -144,7 +140,7 @@ public final class ClusterRebuild {
         if (candidates.isEmpty()) {
             throw absent.get(0);
         }
-        RebuildPlan plan = new RebuildPlanner(candidates, absent, request, givenUp).plan();
+        RebuildPlan plan = new RebuildPlanner(candidates, absent, request).plan();
         SourceContents contents =
                 plan.source().map(source -> source.details().contents()).orElse(null);
         return plan.rebuilt() || contents == null ? plan : plan.withObstacles(checkJoins(plan, contents));
@@ -409,7 +405,8 @@ public final class ClusterRebuild {
             throw new HostException(Obstacle.of(host, failure, result), false);
         }
         if (result.stoppedServices() != null) {
-            lostServices.add(Obstacle.of(host, Objects.requireNonNull(result.notice()).summary()));
+            lostServices.add(
+                    Obstacle.of(host, Objects.requireNonNull(result.notice()).summary()));
         }
         return result;
     }

@@ -28,24 +28,17 @@ public final class RebuildPlanner {
     private final List<HostException> absent;
     private final OperationRequest request;
     private final boolean backup;
-    private final Optional<String> givenUp;
 
     /**
      * Creates a planner for at least one candidate.
      *
      * @param request the options, as those of a rebuild on one host
-     * @param givenUp the ID of a cluster that is rebuilt even if it is itself the result of this rebuild
      */
-    public RebuildPlanner(
-            List<Candidate> candidates,
-            List<HostException> absent,
-            OperationRequest request,
-            Optional<String> givenUp) {
+    public RebuildPlanner(List<Candidate> candidates, List<HostException> absent, OperationRequest request) {
         this.candidates = candidates;
         this.absent = absent;
         this.request = request;
         this.backup = request.backup() != null;
-        this.givenUp = givenUp;
     }
 
     /** Returns the plan, which does not have the obstacles of the joins yet. */
@@ -87,15 +80,26 @@ public final class RebuildPlanner {
     }
 
     /**
-     * Returns whether the host serves in the cluster that this command would create. Another backup can still be
-     * restored.
+     * Returns whether the host serves in the cluster that this command would create. For a restore, that must be an
+     * unfinished one of this very backup. A finished one is repeated, because clients have changed its data since.
      */
-    private boolean isRebuilt(Candidate candidate) {
-        Long revision = candidate.data().rebuiltFromRevision();
-        return revision != null
-                && !candidate.clusterId().equals(givenUp)
-                && (!backup
-                        || candidates.stream().anyMatch(other -> other.data().revision() == revision));
+    private boolean isRebuilt(Candidate source) {
+        if (source.data().rebuiltFromRevision() == null) {
+            return false;
+        }
+        String restored = source.details().restoredDigest();
+        return !backup
+                || (restored != null
+                        && candidates.stream()
+                                .anyMatch(
+                                        other -> restored.equals(other.details().backupDigest()))
+                        && candidates.stream().anyMatch(other -> isLeftBehind(other, source)));
+    }
+
+    /** Returns whether a host is still in the cluster that the source has replaced, or was stopped in order to leave it. */
+    private boolean isLeftBehind(Candidate other, Candidate source) {
+        return isReplacedBy(other, source)
+                || (other.isStoppedForRebuild() && !other.clusterId().equals(source.clusterId()));
     }
 
     private Optional<Obstacle> checkOneCluster(Optional<Candidate> rebuilt) {

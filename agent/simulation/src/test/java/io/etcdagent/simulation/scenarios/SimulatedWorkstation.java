@@ -104,8 +104,7 @@ final class SimulatedWorkstation implements Operator {
         return new ClusterRebuild(
                 hosts.stream().<Host>map(Connection::new).toList(),
                 this,
-                request.withRequestId("request-" + ++commands),
-                Optional.empty());
+                request.withRequestId("request-" + ++commands));
     }
 
     /** Injects a fault right after the given number of further operations have been submitted in the next run. */

@@ -17,13 +17,16 @@ import org.jspecify.annotations.Nullable;
  * @param index the last Raft index of the old cluster that the source covered, or 0 if the source came from another
  *     cluster
  * @param sourceClusterId the cluster from which the source came, or null if that is unknown
+ * @param backupDigest identifies the restored backup. Only the first member's own file has it, because the agents of 0.5.0
+ *     reject a record in etcd with an unknown field
  */
 @Json
 public record RebuildRecord(
         String clusterId,
         long revision,
         long index,
-        @Nullable String sourceClusterId) {
+        @Nullable String sourceClusterId,
+        @Nullable String backupDigest) {
 
     public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.strict(RebuildRecord.class, (record, name) -> {
         require("clusterId", FieldRules.isHexId(record.clusterId()));

@@ -166,6 +166,7 @@ public final class RebuildGates {
      * @param description the file and its revision, for messages
      * @param index the consistent index
      * @param members the members stored in the file
+     * @param digest identifies a backup by its content; empty for the member's own data
      * @param condition what opening the file has shown, without a check of all its pages
      * @param error a sentence that explains why this host cannot restore the file now; empty if it can
      */
@@ -173,16 +174,15 @@ public final class RebuildGates {
             String description,
             long revision,
             long index,
-            List<Member> members,
-            SourceCondition condition,
+            List<Member> members, Optional<String> digest, SourceCondition condition,
             Optional<String> error) {
 
         public static DataSource unreadable(SourceCondition condition, String reason) {
-            return new DataSource("no data", 0, 0, List.of(), condition, Optional.of(reason));
+            return new DataSource("no data", 0, 0, List.of(), Optional.empty(), condition, Optional.of(reason));
         }
 
         public DataSource withError(String reason) {
-            return new DataSource(description, revision, index, members, condition, Optional.of(reason));
+            return new DataSource(description, revision, index, members, digest, condition, Optional.of(reason));
         }
 
         public Set<MemberId> memberIds() {

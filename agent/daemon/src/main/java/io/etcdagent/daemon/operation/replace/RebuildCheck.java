@@ -246,7 +246,9 @@ public final class RebuildCheck {
                 latest.map(RebuildSource::revision).orElse(0L),
                 context.source().error().isEmpty() && restoredData.canBumpRevision(),
                 replacement.participant().awaitedRebuild().orElse(null),
-                store.mayHaveCommittedRebuild());
+                store.mayHaveCommittedRebuild(),
+                context.source().digest().orElse(null),
+                record.map(RebuildRecord::backupDigest).orElse(null));
         return new SourceView(
                 context.source().revision(),
                 context.unappliedWrites(),

@@ -273,7 +273,8 @@ public final class RebuildOperation extends ResumableOperation {
                     evidence.context().lag().sourceIndex().orElse(0),
                     restoredData.stagedInfo().revision(),
                     restoredData.stagedClusterId().hex());
-            restoredData.writeRecord(toRecord(manifest));
+            restoredData.writeRecord(
+                    toRecord(manifest, evidence.context().source().digest()));
             restoredData.writeManifest(manifest);
         } catch (IOException e) {
             throw OperationAbortedException.failed(
@@ -530,19 +531,23 @@ public final class RebuildOperation extends ResumableOperation {
             localEtcd
                     .connection()
                     .commit(
-                            Transaction.begin().put(services.keys().rebuild(), VersionedJson.write(toRecord(manifest))),
+                            Transaction.begin()
+                                    .put(
+                                            services.keys().rebuild(),
+                                            VersionedJson.write(toRecord(manifest, Optional.empty()))),
                             CALL_TIMEOUT);
         } catch (EtcdException e) {
             log.warn("Cannot write {}: {}", services.keys().rebuild(), e.getMessage());
         }
     }
 
-    private RebuildRecord toRecord(RebuildManifest manifest) {
+    private RebuildRecord toRecord(RebuildManifest manifest, Optional<String> backupDigest) {
         return new RebuildRecord(
                 manifest.clusterId(),
                 manifest.sourceRevision(),
                 manifest.sourceIndex(),
-                manifest.sourceIndex() > 0 ? run.checkpoint().clusterId() : null);
+                manifest.sourceIndex() > 0 ? run.checkpoint().clusterId() : null,
+                backupDigest.orElse(null));
     }
 
     private String oldDataSuffix() {

@@ -34,12 +34,16 @@ import io.etcdagent.protocol.SourceContents.UserDigest;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
+import java.io.InputStream;
 import java.net.URI;
+import java.nio.channels.Channels;
+import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.security.MessageDigest;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
@@ -79,6 +83,9 @@ public final class RestoredData {
     private static final int MAX_USERS = 200;
 
     private static final long MAX_QUICK_CHECK_BYTES = 256L << 20;
+
+    /** How much of each end of a backup identifies it: two pages of the largest size that Linux uses. */
+    private static final int DIGEST_SAMPLE_BYTES = 128 << 10;
 
     /** The rate of clock-derived revisions. Exceeds etcd's write rate, but keeps them below 2^53 for all clients. */
     private static final long REVISIONS_PER_MILLISECOND = 100;
@@ -200,6 +207,7 @@ public final class RestoredData {
                     info.revision(),
                     index,
                     members,
+                    backup.isPresent() ? Optional.of(digestOf(file)) : Optional.empty(),
                     SourceCondition.INTACT,
                     findBlocker(info));
         } catch (IOException | CorruptionException e) {
@@ -208,6 +216,20 @@ public final class RestoredData {
                     backup.isPresent() && e instanceof NoSuchFileException
                             ? describeMissing(backup.get())
                             : "Cannot use the source data: " + FileErrors.describe(e) + ".");
+        }
+    }
+
+    /**
+     * Identifies a backup without reading all of it. A snapshot ends with the SHA-256 of its content. A plain copy of a
+     * database file has none, but begins with the meta pages, which change with every commit.
+     */
+    private static String digestOf(Path backup) throws IOException {
+        MessageDigest digest = Sha256.newDigest();
+        try (FileChannel channel = MemberFiles.open(backup)) {
+            InputStream content = Channels.newInputStream(channel);
+            digest.update(content.readNBytes(DIGEST_SAMPLE_BYTES));
+            channel.position(Math.max(0, channel.size() - DIGEST_SAMPLE_BYTES));
+            return HexFormat.of().formatHex(digest.digest(content.readNBytes(DIGEST_SAMPLE_BYTES)));
         }
     }
 

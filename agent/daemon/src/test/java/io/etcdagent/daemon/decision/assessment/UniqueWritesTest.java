@@ -156,7 +156,7 @@ final class UniqueWritesTest {
             throws IOException {
         writeWal(OLD_CLUSTER, TERM, 20);
         assertLevel(POSSIBLE);
-        rebuild = Optional.of(new RebuildRecord(ClusterFixture.CLUSTER_ID.hex(), revision, index, source));
+        rebuild = Optional.of(new RebuildRecord(ClusterFixture.CLUSTER_ID.hex(), revision, index, source, null));
         assertLevel(level);
     }
 
@@ -164,7 +164,8 @@ final class UniqueWritesTest {
     @CsvSource({"2, 20", "3, 20"})
     void survivor_ofClusterThatLostWrites_isNotTrustedAtAnyPosition(long revision, long index) throws IOException {
         writeWal(OLD_CLUSTER, TERM, 20);
-        rebuild = Optional.of(new RebuildRecord(ClusterFixture.CLUSTER_ID.hex(), revision, index, OLD_CLUSTER.hex()));
+        rebuild = Optional.of(
+                new RebuildRecord(ClusterFixture.CLUSTER_ID.hex(), revision, index, OLD_CLUSTER.hex(), null));
         assertLevel(NONE);
         cluster.lostWrites("The cluster has lost writes.");
         assertLevel(POSSIBLE);

@@ -47,7 +47,8 @@ class RebuildGatesTest {
     private Map<URI, MemberList> otherClusters = Map.of();
     private List<Peer> peers = List.of(unresponsivePeer(DEAD), unresponsivePeer(DEAD));
     private LocalState local = new LocalState(true, OptionalLong.of(41));
-    private DataSource source = new DataSource("db", 41, 50, List.of(), SourceCondition.INTACT, Optional.empty());
+    private DataSource source =
+            new DataSource("db", 41, 50, List.of(), Optional.empty(), SourceCondition.INTACT, Optional.empty());
     private Lag lag = new Lag(OptionalLong.of(50), 50);
     private WalState wal = new WalState.Backlog(0);
     private Optional<String> corruption = Optional.empty();
