@@ -9,9 +9,13 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.TooManyReadsException;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.etcd.keyspace.Output;
+import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.ReadDatabase;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.UsersView;
+import java.nio.file.Path;
 
 /** Serves data requests and translates etcd errors into API problems. */
 public final class DataApi implements AgentApi.Data {
@@ -81,6 +85,19 @@ public final class DataApi implements AgentApi.Data {
                         Notice.of("The requested revision has been compacted.")
                                 .withDetail("Any output above is incomplete.")
                                 .withDetail(retry),
+                        e);
+            }
+            case DAMAGED -> {
+                // A file that etcd keeps writing cannot be proven damaged, but a copy can.
+                Path copy = Path.of("damaged.db");
+                yield ProblemType.CONFLICT.toException(
+                        Notice.of(e.getMessage())
+                                .withDetail("etcd would crash on reading those keys, as it does at its next start.")
+                                .withDetail("To replace the data, stop and recover the member.")
+                                .withNext(NextStep.here(
+                                        "To check a copy first",
+                                        Call.of(Call.Kind.SNAPSHOT, copy.toString()),
+                                        new ReadDatabase("check", copy))),
                         e);
             }
             case NOT_FOUND -> ProblemType.NOT_FOUND.toException(Notice.of(e.getMessage()), e);

@@ -30,6 +30,8 @@ public final class EtcdException extends Exception {
         NO_LEADER,
         /** A prefix has more keys or data than the agent reads at once. */
         TOO_LARGE,
+        /** The call was not made, because the member could crash on a damaged page of its database. */
+        DAMAGED,
         /** etcd returned any other error. The call was definitely not applied. */
         REFUSED
     }

@@ -120,7 +120,7 @@ public class EtcdFailover {
     private static boolean isClusterWide(EtcdException error) {
         return switch (error.kind()) {
             case PERMISSION_DENIED, NOT_FOUND, COMPACTED, NO_SPACE, TOO_LARGE -> true;
-            case UNREACHABLE, TIMEOUT, NO_LEADER -> false;
+            case UNREACHABLE, TIMEOUT, NO_LEADER, DAMAGED -> false;
             case REFUSED -> CLUSTER_WIDE_ERRORS.stream().anyMatch(error.getMessage()::contains);
         };
     }

@@ -165,6 +165,7 @@ public final class DataReader {
     private final EtcdFailover members;
     private final MemberFinder finder;
     private final LocalDatabase local;
+    private final KnownDamage damage;
     private final LongSupplier nanoClock;
     private final PagePlanner.PageSizes sizes;
     private final Semaphore readPermits = new Semaphore(MAX_READS);
@@ -188,6 +189,7 @@ public final class DataReader {
         this.members = members;
         this.finder = finder;
         this.local = local;
+        this.damage = new KnownDamage(local.file());
         this.nanoClock = nanoClock;
         this.sizes = sizes;
     }
@@ -232,6 +234,8 @@ public final class DataReader {
 
     void prefixes(PrefixesQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        // Unlike the keys, the sizes are this member's own, so no other member can answer in its place.
+        damage.requireNone();
         PageRequest range = prefixRange(query.prefix(), query.revision(), true, false);
         // A member without a leader is read anyway, because the sizes are also needed during an outage.
         EtcdFailover.Call<KeyScanner> opener = (member, timeout) -> {
@@ -243,14 +247,14 @@ public final class DataReader {
             MemberStatus status = scanner.member().status(CALL_TIMEOUT);
             lines.writeHeader(scanner.header());
             UsageReader usage = new UsageReader(query, scanner, status, local, output, lines, nanoClock);
-            if (!scanner.member().endpoint().equals(finder.find("").endpoint())) {
+            if (!isLocal(scanner.member())) {
                 usage.readApi("the local member is not available, so "
                         + scanner.member().endpoint() + " was read");
             } else if (!readPermits.tryAcquire()) {
                 usage.readApi("the agent is busy with other reads");
             } else {
                 try {
-                    usage.readFile();
+                    usage.readFile(damage);
                 } finally {
                     readPermits.release();
                 }
@@ -406,7 +410,16 @@ public final class DataReader {
     }
 
     private EtcdFailover.Call<KeyScanner> openerOf(PageRequest range, Output output) {
-        return (member, timeout) -> KeyScanner.open(member, range, sizes, output, timeout);
+        return (member, timeout) -> {
+            if (isLocal(member)) {
+                damage.requireNone();
+            }
+            return KeyScanner.open(member, range, sizes, output, timeout);
+        };
+    }
+
+    private boolean isLocal(EtcdConnection member) throws EtcdException {
+        return member.endpoint().equals(finder.find("").endpoint());
     }
 
     /** Writes a whole response from an open scanner. */

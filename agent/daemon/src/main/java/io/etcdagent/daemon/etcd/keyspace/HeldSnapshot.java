@@ -60,7 +60,8 @@ final class HeldSnapshot<T> implements SnapshotReceiver {
      * @param path where the member's database file is expected, if that is known
      * @param timeout the time after which etcd itself ends the transaction, even if this process hangs
      * @throws EtcdException if etcd denies the snapshot, or ends it early
-     * @throws IOException if the file is unreadable, corrupt or not the member's
+     * @throws DamageException if a page is corrupt or unreadable, or differs from the stream
+     * @throws IOException if the file cannot be opened, or is not the member's
      */
     static <T> T read(EtcdConnection member, Optional<Path> path, Duration timeout, MvccStore.Query<T> query)
             throws EtcdException, IOException {
@@ -74,6 +75,15 @@ final class HeldSnapshot<T> implements SnapshotReceiver {
             if (snapshot.file != null) {
                 snapshot.file.close();
             }
+        }
+    }
+
+    /** Thrown if the database may be damaged. etcd panics at a damaged page, so it must not be made to read its keys. */
+    static final class DamageException extends IOException {
+        private static final long serialVersionUID = 1;
+
+        private DamageException(String problem, @Nullable Throwable cause) {
+            super(problem, cause);
         }
     }
 
@@ -98,7 +108,7 @@ final class HeldSnapshot<T> implements SnapshotReceiver {
                 acceptLarge(offset, chunk);
             }
         } catch (CorruptionException e) {
-            throw new IOException(describeMismatch(), e);
+            throw new DamageException(e.corruption().problem(), e);
         }
     }
 
@@ -117,24 +127,24 @@ final class HeldSnapshot<T> implements SnapshotReceiver {
             proofEnd = receivedBytes + PROOF_BYTES;
         }
         if (!file.matchesReadPages(offset, chunk)) {
-            throw new IOException(describeMismatch());
+            throw new DamageException("it does not match etcd's snapshot", null);
         }
         if (receivedBytes >= proofEnd) {
             throw new CompletedException();
         }
     }
 
-    private T runQuery(BoltFile database) throws IOException, CorruptionException {
-        MvccStore.QueryResult<T> read = MvccStore.read(database, query);
+    private T runQuery(BoltFile database) throws DamageException, CorruptionException {
+        MvccStore.QueryResult<T> read;
+        try {
+            read = MvccStore.read(database, query);
+        } catch (IOException e) {
+            // The file is open, so this is an error of the disk.
+            throw new DamageException(String.valueOf(e.getMessage()), e);
+        }
         if (read.corruptions().count() > 0) {
-            throw new IOException(describeMismatch());
+            throw new DamageException(read.corruptions().retained().get(0).problem(), null);
         }
         return read.value();
-    }
-
-    private String describeMismatch() {
-        return databaseBytes <= MAX_STREAMED_BYTES
-                ? "etcd's snapshot is corrupt"
-                : path.orElseThrow() + " does not match etcd's snapshot";
     }
 }

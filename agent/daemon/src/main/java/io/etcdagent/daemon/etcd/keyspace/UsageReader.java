@@ -25,7 +25,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Answers one {@link PrefixesQuery}, after its header has been written. It reads the local member's file, which also
- * has the old revisions. If that fails, it reads the current keys through the API, at the same revision.
+ * has the old revisions. If that fails without a sign of damage, it reads the current keys through the API, at the
+ * same revision.
  *
  * <p>The scanner's first page has shown that etcd lets the agent read the prefix, and etcd gives a snapshot only to a
  * user who may read everything. So the file tells no caller more than etcd would.
@@ -76,7 +77,7 @@ final class UsageReader {
     }
 
     /** Reads the file of the scanner's member, which must be the local one, and completes the response. */
-    void readFile() throws EtcdException, ClientDisconnectedException {
+    void readFile(KnownDamage damage) throws EtcdException, ClientDisconnectedException {
         Duration timeout = MIN_HOLD_TIMEOUT.plusSeconds(status.dbSize() / MIN_BYTES_PER_SECOND);
         Deadline deadline = Deadline.after(timeout, nanoClock);
         MvccStore.Progress progress = bytes -> {
@@ -93,6 +94,8 @@ final class UsageReader {
                     local.file().find(),
                     timeout,
                     store -> store.usage(OptionalLong.of(revision), query.prefix(), query.depth(), progress));
+        } catch (HeldSnapshot.DamageException e) {
+            throw damage.add(FileErrors.describe(e));
         } catch (AbortedException | EtcdException | IOException e) {
             if (disconnected) {
                 throw new ClientDisconnectedException("the client disconnected");
