@@ -34,12 +34,11 @@ scenario_maintenance_shows_start_and_boot() {
     run_printed_step host1
 }
 
-# The copy has another inode, as after a move to another volume.
 scenario_maintenance_data_moved_under_etcd() {
     assert start_neighbor always host2 || return 1
     assert exits_with 0 ctl host2 stop || return 1
     assert await 60 on_host host2 systemctl -q is-active etcd || return 1
-    assert on_host host2 sh -c 'cp -a "$1" "$1.new" && rm -r "$1" && mv "$1.new" "$1"' sh "$(data_directory)/member" || return 1
+    assert replace_data_with_copy host2 || return 1
     assert exits_with 3 ctl host2 start || return 1
     log "$output"
     assert exits_with 3 ctl host3 restart || return 1
@@ -191,6 +190,9 @@ scenario_maintenance_host_stays_off() {
 }
 
 # --- Fixtures --------------------------------------------------------------------------------------
+
+# The copy has another inode, as after a move to another volume.
+replace_data_with_copy() { on_host "$1" sh -c 'cp -a "$1" "$1.new" && rm -r "$1" && mv "$1.new" "$1"' sh "$(data_directory)/member"; }
 
 # patches_all_hosts ORDER COMMAND…: the command succeeds, and the hosts reboot in this order.
 patches_all_hosts() {

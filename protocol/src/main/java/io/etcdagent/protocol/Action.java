@@ -56,6 +56,8 @@ public sealed interface Action {
                     .withEndpoint(request.endpoint())
                     .withMember(request.member())
                     .withBackup(request.backup())
+                    .withOverrides(request.overrides())
+                    .withReason(request.reason())
                     .withAllowOutage(request.allowOutage())
                     .withIfRequired(request.ifRequired())
                     .withDryRun(request.dryRun());
@@ -81,6 +83,12 @@ public sealed interface Action {
                     });
             if (member != null) {
                 words.addAll(request.kind() == OperationKind.JOIN ? List.of("--replace", member) : List.of(member));
+            }
+            for (String gate : Objects.requireNonNullElse(request.overrides(), List.<String>of())) {
+                words.addAll(List.of("--override", gate));
+            }
+            if (request.reason() != null) {
+                words.addAll(List.of("--reason", request.reason()));
             }
             if (request.allowOutage()) {
                 words.add("--allow-outage");

@@ -66,6 +66,7 @@ public enum GateId implements WireEnum {
     PREFLIGHT(
             "etcd is expected to start and to rejoin. An unsafe start cannot be overridden.",
             RESTART,
+            STOP,
             RECOVER,
             JOIN,
             REBUILD),

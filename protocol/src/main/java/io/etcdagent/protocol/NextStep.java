@@ -279,10 +279,12 @@ public record NextStep(
                 .orElse("");
     }
 
-    /** Returns whether the step has this action, and another one after it. */
-    public boolean continuesAfter(Action action) {
+    /** Returns whether the step starts an operation of this kind, and has another action after it. */
+    public boolean continuesAfter(OperationKind kind) {
         return actions != null
                 && !actions.isEmpty()
-                && actions.subList(0, actions.size() - 1).contains(action.toView());
+                && actions.subList(0, actions.size() - 1).stream()
+                        .map(ActionView::request)
+                        .anyMatch(request -> request != null && request.kind() == kind);
     }
 }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon;
 
+import io.etcdagent.daemon.decision.preflight.WalCheck;
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
@@ -181,7 +182,8 @@ public final class Agent implements AutoCloseable {
 
     // Decisions
     private final PendingRestartCheck pendingRestart;
-    private final PreflightMonitor preflightMonitor;
+    private final WalCheck walCheck;
+ private final PreflightMonitor preflightMonitor;
     private final EvidenceMonitor evidence;
     private final ReplacementServices replacement;
     private final HostAssessor assessor;
@@ -247,11 +249,12 @@ public final class Agent implements AutoCloseable {
 
         pendingRestart = new PendingRestartCheck(
                 host.unit(), this::readNextStart, platform::readProcess, config.stateDirectory(), time);
-        preflightMonitor = new PreflightMonitor(
+        walCheck = new WalCheck(this::settings, time);
+ preflightMonitor = new PreflightMonitor(
                 this::rememberVolumes,
                 () -> runPreflight(latestView()),
                 () -> pendingRestart.check(cluster.health().runningUnit()),
-                new SetupChecks(host.unit(), identity, platform.network().newHttpClient(host.tls(), time::nanos)),
+                walCheck, new SetupChecks(host.unit(), identity, platform.network().newHttpClient(host.tls(), time::nanos)),
                 identity,
                 host.identity().spelling(),
                 cluster::latestView,
@@ -410,7 +413,7 @@ public final class Agent implements AutoCloseable {
     // ---- decisions ----
 
     private PreflightReport runPreflight(ClusterView view) {
-        return host.operationStore().withoutExpectedFindings(host.preflight().check(view));
+        return host.operationStore().withoutExpectedFindings(host.preflight().check(view)).with(walCheck.findKnown(view));
     }
 
     /**
@@ -502,7 +505,8 @@ public final class Agent implements AutoCloseable {
                 this::endpoint,
                 this::listenUrls,
                 urls -> EtcdctlCommand.asAgent(urls, config.tls(), config.login()),
-                () -> host.preflight().check(cluster.checkedView()),
+                () -> host.preflight().check(cluster.checkedView()).with(walCheck.findKnown(latestView())),
+ preflightMonitor::checkWal,
                 pendingRestart::check,
                 identity::configuredMember,
                 identity::node,

@@ -115,6 +115,7 @@ class AgentClientTest {
                 null,
                 null,
                 null,
+                null,
                 null);
     }
 

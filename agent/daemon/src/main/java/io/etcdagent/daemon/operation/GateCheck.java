@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.gates.BoundUnitsGate;
 import io.etcdagent.daemon.decision.gates.Gate;
@@ -112,8 +114,12 @@ public final class GateCheck {
     List<GateView> checkHost(GateStage stage) {
         OperationKind kind = stage.request().kind();
         List<GateView> gates = new ArrayList<>();
+        Optional<PreflightFinding> wal = kind.stopsEtcd() ? localEtcd.checkWal() : Optional.empty();
         if (kind.beginsRestart()) {
-            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides(), localEtcd.spelling()));
+            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight().with(wal), stage.overrides(), localEtcd.spelling()));
+        } else if (wal.isPresent()) {
+            // The operator may be stopping etcd to fix whatever else the preflight finds, but cannot fix its WAL.
+            gates.add(PreflightGate.checkRestart(PreflightReport.PASSED.with(wal), stage.overrides(), localEtcd.spelling()));
         }
         if (kind == OperationKind.STOP_FOR_REBOOT) {
             gates.add(checkBoot());

@@ -123,6 +123,9 @@ public final class SimulatedUnit implements EtcdUnit {
     private ActiveState detachedStartResult = ActiveState.ACTIVE;
     private int detachedStarts;
 
+    /** Whether a service that depends on etcd runs. */
+    private boolean dependentRunning;
+
     /**
      * Creates an enabled unit without starting it.
      *
@@ -199,6 +202,11 @@ public final class SimulatedUnit implements EtcdUnit {
 
     boolean hasWrapper() {
         return !wrapperDelay.isZero();
+    }
+
+    /** Starts or stops a service that depends on etcd. One that runs is also started by a boot. */
+    public void setDependentRunning(boolean running) {
+        dependentRunning = running;
     }
 
     /** Sets whether etcd starts at boot. */
@@ -528,6 +536,11 @@ public final class SimulatedUnit implements EtcdUnit {
         if (helperBusy) {
             scheduler.waitUntil(() -> !helperBusy, Duration.ofSeconds(15), "await the helper");
         }
+    }
+
+    @Override
+    public List<Dependent> dependents() {
+        return dependentRunning ? List.of(new Dependent("app.service", true, "first")) : List.of();
     }
 
     @Override

@@ -589,15 +589,10 @@ class AdviceSimulationTest {
     }
 
     @Test
-    void startOfRolledBackMemberFails_recoveryIsAcceptedImmediately() {
+    void startOfRolledBackMemberIsRefused_recoveryIsAcceptedImmediately() {
         assertRepaired(3, cluster -> {
             SimulatedHost host = cluster.rollBackDuringMaintenance();
-            cluster.fixture.submit(host, OperationRequest.of(OperationKind.START));
-            Operations operations = host.agent().orElseThrow().operations();
-            cluster.fixture.await(
-                    "the start has begun", () -> operations.current().isPresent());
-            cluster.fixture.await(
-                    "the start has given up", () -> operations.current().isEmpty());
+            cluster.run(host, "start", Outcome.REFUSED);
 
             assertTrue(cluster.fixture
                     .submit(host, OperationRequest.of(OperationKind.RECOVER).withDryRun(true))

@@ -38,6 +38,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.EnumSet;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -485,6 +486,23 @@ class ClusterRebuildSimulationTest {
     @Tag("ci")
     void randomSchedule_keepsInvariants() {
         Scheduler.runMany(Scheduler.longRuns(100), scheduler -> new Schedule(scheduler).run());
+    }
+
+    @Test
+    void restore_repeatedAfterItsEnd_restoresAgain() {
+        Scheduler.runMany(2, scheduler -> {
+            Schedule schedule = new Schedule(scheduler);
+            schedule.takeBackup();
+            Set<ClusterId> clusters = new HashSet<>();
+            for (int run = 0; run < 2; run++) {
+                assertEquals(
+                        Optional.of(Status.COMPLETE),
+                        schedule.workstation.run(schedule.request).map(RebuildResult::status));
+                schedule.checkCluster();
+                assertTrue(clusters.add(
+                        schedule.fixture.etcd.servingClusters().get(0).data().clusterId()));
+            }
+        });
     }
 
     @Test

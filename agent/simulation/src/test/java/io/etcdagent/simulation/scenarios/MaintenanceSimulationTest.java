@@ -8,8 +8,12 @@ import static org.junit.jupiter.api.Assertions.fail;
 
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.restart.RestartTask;
+import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.KeyValue;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
@@ -17,9 +21,15 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
+import io.etcdagent.simulation.etcd.EtcdFiles;
+import io.etcdagent.simulation.filesystem.Content;
 import io.etcdagent.simulation.host.Inventory;
 import io.etcdagent.simulation.host.SimulatedAgent;
+import io.etcdagent.simulation.host.SimulatedDisk;
 import io.etcdagent.simulation.host.SimulatedGuard;
 import io.etcdagent.simulation.host.SimulatedHooks;
 import io.etcdagent.simulation.host.SimulatedHost;
@@ -54,6 +64,7 @@ import org.junit.jupiter.params.provider.ValueSource;
  *   <li>S3: all members serve in the end. That takes a {@code start} only after {@code stop}, or if the client on the host was killed.
  *   <li>S4: no acknowledged write is lost.
  *   <li>A member that is reported as done has the change, and was rebooted if that was asked for.
+ *   <li>A run ends at the first host on which it has broken a service or scheduled a shutdown.
  * </ul>
  */
 class MaintenanceSimulationTest {
@@ -71,6 +82,7 @@ class MaintenanceSimulationTest {
         private final Shell shell;
         private final List<Operator> operators = new ArrayList<>();
         private final Set<SimulatedHost> shuttingDown = new HashSet<>();
+        private final Map<SimulatedHost, Long> scheduledShutdowns = new HashMap<>();
         private boolean needsStart;
 
         Schedule(Scheduler scheduler, int... sizes) {
@@ -100,9 +112,13 @@ class MaintenanceSimulationTest {
             private boolean rebootRefused;
 
             Operator(List<String> words, boolean reboot) throws Exception {
+                this(words, reboot, hosts);
+            }
+
+            Operator(List<String> words, boolean reboot, List<SimulatedHost> listed) throws Exception {
                 task = new RestartTask(
                         request(OperationKind.RESTART).withRequestId("request-" + operators.size()), words, reboot);
-                client = new SimulatedRestartClient(scheduler, hosts, task, this);
+                client = new SimulatedRestartClient(scheduler, listed, task, this);
                 operators.add(this);
             }
 
@@ -145,6 +161,12 @@ class MaintenanceSimulationTest {
                 return true;
             }
 
+            @Override
+            public Optional<Duration> timeUntilShutdown(SimulatedHost host) {
+                return Optional.ofNullable(scheduledShutdowns.get(host))
+                        .map(nanos -> Duration.ofNanos(nanos - scheduler.nanos()));
+            }
+
             void checkResult() {
                 for (String name : client.done()) {
                     assertTrue(
@@ -183,6 +205,50 @@ class MaintenanceSimulationTest {
                 runOperation(faulty);
             }
             finish();
+        }
+
+        /** Runs a command that succeeds on every host, but does harm there. */
+        void runHarmful() throws Exception {
+            boolean breaksService = random.nextBoolean();
+            boolean faulty = random.nextBoolean();
+            List<SimulatedHost> harmed = new ArrayList<>();
+            hosts.forEach(host -> host.unit().setDependentRunning(true));
+            Operator operator = new Operator(PATCH, breaksService && random.nextBoolean());
+            operator.command = host -> {
+                harmed.add(host);
+                if (breaksService) {
+                    host.unit().setDependentRunning(false);
+                } else {
+                    scheduleReboot(host);
+                }
+                return true;
+            };
+            operator.client.start();
+            if (faulty) {
+                disturb(true);
+            }
+            fixture.await("the client has ended", operator.client::hasEnded);
+            fixture.await("the scheduled reboot is over", scheduledShutdowns::isEmpty);
+            finish();
+            assertTrue(faulty ? harmed.size() <= 1 : harmed.size() == 1, operator.client.screen::toString);
+            assertEquals(List.of(), operator.client.done());
+            if (!faulty) {
+                operator.assertShown(breaksService ? "app.service ran on" : "--reboot");
+                assertEquals(
+                        hosts.size() - (breaksService ? 1 : 0),
+                        operator.client.remaining().size());
+            }
+        }
+
+        /** Runs {@code shutdown -r +2}, which outlasts the rest of the command. */
+        private void scheduleReboot(SimulatedHost host) {
+            Duration delay = Duration.ofMinutes(2);
+            scheduledShutdowns.put(host, scheduler.deadlineAfter(delay));
+            scheduler.newProcess("logind").start("shutdown", () -> {
+                scheduler.sleep(delay, "the shutdown is scheduled");
+                host.reboot();
+                scheduledShutdowns.remove(host);
+            });
         }
 
         private void runClients(boolean faulty) throws Exception {
@@ -383,6 +449,142 @@ class MaintenanceSimulationTest {
     void randomSchedule_keepsInvariants() {
         Scheduler.runMany(
                 Scheduler.longRuns(200), scheduler -> new Schedule(scheduler, 1, 2, 3, 3, 3, 3, 3, 5).runRandom());
+    }
+
+    @Test
+    @Timeout(value = 60, unit = TimeUnit.MINUTES)
+    @Tag("ci")
+    void randomSchedule_commandDoesHarm_endsAtFirstHost() {
+        Scheduler.runMany(Scheduler.longRuns(30), scheduler -> new Schedule(scheduler, 3, 3, 5).runHarmful());
+    }
+
+    @Test
+    void command_schedulesShutdownOnAllHostsAtOnce_takesTurns() {
+        onThreeHosts(schedule -> {
+            List<Schedule.Operator> playbook = new ArrayList<>();
+            for (SimulatedHost host : schedule.hosts) {
+                Schedule.Operator operator = schedule.new Operator(PATCH, false, List.of(host));
+                operator.command = target -> {
+                    assertEquals(Map.of(), schedule.scheduledShutdowns);
+                    schedule.scheduleReboot(target);
+                    return true;
+                };
+                playbook.add(operator);
+            }
+
+            playbook.forEach(operator -> operator.client.start());
+            schedule.fixture.await(
+                    "the clients have ended", () -> playbook.stream().allMatch(operator -> operator.client.hasEnded()));
+            schedule.finish();
+
+            playbook.forEach(operator -> operator.assertShown("--reboot"));
+        });
+    }
+
+    @Test
+    void rollout_serviceStopsWithEtcd_pausesAndResumesWithNextMember() {
+        onThreeHosts(schedule -> {
+            SimulatedHost asked = schedule.hosts.get(0);
+            List<String> stopped = new ArrayList<>();
+            for (SimulatedHost host : schedule.hosts) {
+                host.unit().setDependentRunning(true);
+                host.unit().beforeStop(() -> {
+                    stopped.add(host.name());
+                    host.unit().setDependentRunning(false);
+                });
+            }
+
+            asked.startRollout(schedule.hosts, Optional.empty());
+            for (int count = 1; count <= 3; count++) {
+                schedule.scheduler.sleep(Duration.ofMinutes(3), "the rollout goes on");
+                RolloutView rollout =
+                        asked.call(api -> api.rollouts().rollout()).orElseThrow();
+                assertEquals(count < 3 ? RolloutState.PAUSED : RolloutState.FAILED, rollout.state());
+                assertTrue(
+                        rollout.message().contains("app.service ran on " + stopped.get(count - 1)), rollout::message);
+                assertEquals(count, stopped.size());
+                assertEquals(count, Set.copyOf(stopped).size());
+                if (count < 3) {
+                    asked.call(api -> api.rollouts()
+                            .changeRollout(
+                                    RolloutState.RUNNING,
+                                    new RolloutChangeRequest(null, null),
+                                    new Caller("op", Role.OPERATE)));
+                }
+            }
+        });
+    }
+
+    @Test
+    void guardedReboot_etcdStartsEarlyOnAnotherHost_keepsWaiting() {
+        onThreeHosts(schedule -> {
+            SimulatedHost patched = schedule.hosts.get(0);
+            schedule.complete(patched, OperationKind.STOP_FOR_COMMAND);
+            schedule.startEarly(patched);
+
+            SimulatedGuard reboot = SimulatedGuard.submit(schedule.scheduler, schedule.hosts.get(1), Job.REBOOT);
+            schedule.scheduler.sleep(Duration.ofMinutes(10), "the command goes on");
+
+            assertEquals(SimulatedGuard.State.WAITING, reboot.state());
+            schedule.complete(patched, OperationKind.START);
+            assertEquals(SimulatedGuard.State.PROCEEDED, reboot.awaitEnd());
+            schedule.finish();
+        });
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 3})
+    void stop_walIsDamaged_isRefusedAndLeadsToRepair(int damagedHosts) {
+        onThreeHosts(schedule -> {
+            List<SimulatedHost> damaged = schedule.hosts.subList(0, damagedHosts);
+            for (SimulatedHost host : damaged) {
+                host.disk()
+                        .write(
+                                SimulatedDisk.DATA_DIRECTORY + "/member/wal/" + EtcdFiles.FIRST_SEGMENT,
+                                Content.of("garbage"));
+                for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.STOP)) {
+                    OperationView refusal = schedule.complete(host, kind);
+                    assertTrue(
+                            refusal.gates().stream().anyMatch(gate -> gate.is(GateId.PREFLIGHT) && !gate.passed()),
+                            refusal::toString);
+                }
+            }
+            schedule.assertEveryHeadlineHas("could not start again from its WAL");
+            assertEquals(
+                    OperationState.REFUSED,
+                    schedule.complete(schedule.hosts.get(2), OperationKind.RESTART)
+                            .state());
+
+            new SimulatedOperator(
+                            schedule.scheduler,
+                            new Inventory(schedule.hosts, name -> fail("no host is lost")),
+                            schedule.shell)
+                    .repair();
+
+            schedule.finish();
+            assertEquals(
+                    OperationState.SUCCEEDED,
+                    schedule.complete(damaged.get(0), OperationKind.RESTART).state());
+        });
+    }
+
+    @Test
+    void start_dataWasRolledBack_isRefusedAndLeadsToRecover() {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            schedule.scheduler.sleep(Duration.ofMinutes(6), "write after the snapshot");
+            host.unit().stopManually();
+            schedule.fixture.await("etcd has stopped", host.unit()::isStopped);
+            host.restoreDataVolume(image);
+
+            for (OperationKind kind : List.of(OperationKind.START, OperationKind.RESTART)) {
+                OperationView refusal = schedule.complete(host, kind);
+                assertEquals(OperationState.REFUSED, refusal.state());
+                assertTrue(refusal.gates().get(0).next().get(0).is(Operate.RECOVER), refusal::toString);
+            }
+            assertTrue(host.unit().isStopped());
+        });
     }
 
     @Test

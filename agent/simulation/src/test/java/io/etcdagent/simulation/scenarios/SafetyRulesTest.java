@@ -259,7 +259,7 @@ class SafetyRulesTest {
                     Simulation.HARMFUL_START,
                     new Mutation(
                             "operation/GateCheck",
-                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight(), stage.overrides(), localEtcd.spelling()));",
+                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight().with(wal), stage.overrides(), localEtcd.spelling()));",
                             "")),
             new Rule(
                     "a harmful start is refused",

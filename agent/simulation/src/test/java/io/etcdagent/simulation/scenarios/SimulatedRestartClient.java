@@ -43,6 +43,9 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
 
         /** Returns false if systemd refuses. */
         boolean requestReboot(SimulatedHost host);
+
+        /** Returns the time until the shutdown that the command has scheduled, if any. */
+        Optional<Duration> timeUntilShutdown(SimulatedHost host);
     }
 
     private final Scheduler scheduler;
@@ -304,6 +307,11 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         @Override
         public boolean isShuttingDown() {
             return false;
+        }
+
+        @Override
+        public Optional<Duration> timeUntilShutdown() {
+            return work.timeUntilShutdown(host);
         }
     }
 }

@@ -196,7 +196,8 @@ public final class FindingSteps {
                 Thresholds.freeFileDescriptors(cluster.find(finding.member()), supervisor).stream()
                         .map(this::there)
                         .toList();
-            case PREFLIGHT -> finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
+            case PREFLIGHT, WAL_UNUSABLE ->
+                finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
         };
     }
 

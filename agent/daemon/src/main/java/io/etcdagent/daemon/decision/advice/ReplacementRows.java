@@ -6,6 +6,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
@@ -83,7 +84,9 @@ final class ReplacementRows extends Rows {
                             ? Step.here("To rebuild the cluster from the restored data, stop etcd first", Control.STOP)
                                     .onlyIf(Condition.QUORUM_LOST)
                             : saveDeletedData(
-                                            "If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
+                                            gates.isWalUnusable()
+                                                    ? "To take a backup, and stop etcd for a rebuild from its database file"
+                                                    : "If the files were deleted, the running etcd has the only copy. To save it and stop etcd")
                                     .onlyIf(Condition.LOSS_ACCEPTED));
         }
         if (otherVoters().size() < quorumSize() && state.member().isPresent()) {
@@ -97,12 +100,18 @@ final class ReplacementRows extends Rows {
                     .unlessRefusedBy(gates.leave());
         }
         // The gates of the recovery show that the quorum does not depend on this member, however it is stopped.
-        Step step = gates.stop().isEmpty()
-                ? Steps.STOP_AND_RECOVER
-                : Steps.RECOVER.withActions(List.of(Control.STOP, Operate.RECOVER));
+        Step step = Steps.RECOVER.withActions(List.of(chooseStop(), Operate.RECOVER));
         return Plan.of(
                         RepairAction.STOP,
                         state.member().filter(target::isDiverged).isPresent() ? withConsent(step, REPLACE) : step)
                 .unlessRefusedBy(gates.recoverAfterStop());
+    }
+
+    /** Prefers the agent's stop, which takes turns even if the step is run on several hosts at once. */
+    private Action chooseStop() {
+        if (!gates.stop().isEmpty()) {
+            return Control.STOP;
+        }
+        return gates.isWalUnusable() ? Steps.STOP_DESPITE_WAL : Operate.STOP;
     }
 }

@@ -251,7 +251,7 @@ final class Assessor {
         if (DiskEvidence.rolledBack(evidence).isMet()) {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
         }
-        if (evidence.localMember().filter(evidence.cluster()::isDiverged).isPresent()) {
+        if (preflight.has(Kind.WAL_UNUSABLE) || evidence.localMember().filter(evidence.cluster()::isDiverged).isPresent()) {
             return Data.DAMAGED;
         }
         // In a restart loop, the log may be that of an invocation that has not exited yet.

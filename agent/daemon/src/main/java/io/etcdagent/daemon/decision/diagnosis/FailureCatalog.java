@@ -638,7 +638,7 @@ final class FailureCatalog {
                     .nextStep(evidence -> finding.nextSteps())
                     .build("Do not force etcd to start: two clusters could accept writes.", NOT_RECOMMENDED);
         }
-        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
+        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA || finding.kind() == PreflightFinding.Kind.WAL_UNUSABLE
                 || finding.kind() == PreflightFinding.Kind.CLUSTER_REPLACED
                 || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
         DiagnosisId id = switch (finding.kind()) {

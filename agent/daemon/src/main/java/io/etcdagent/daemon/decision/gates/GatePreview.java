@@ -93,6 +93,11 @@ public final class GatePreview {
         return refusals(OperationKind.STOP, stopGates(false), List.of());
     }
 
+    /** Returns whether the stop of a member that is to be replaced needs an override, because it could not start again. */
+    public boolean isWalUnusable() {
+        return preflight.has(Kind.WAL_UNUSABLE);
+    }
+
     /** Judges the restart that follows an update of the member's peer URL. */
     public List<GateView> restartAfterUpdate(boolean allowOutage) {
         return refusals(OperationKind.RESTART, stopGates(allowOutage), nextStartAfterUpdate());

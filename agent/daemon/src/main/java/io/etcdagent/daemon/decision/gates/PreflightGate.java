@@ -53,6 +53,7 @@ public final class PreflightGate {
                 Kind.CLUSTER_REPLACED,
                 Kind.MEMBER_ROLLED_BACK,
                 Kind.NO_DATABASE,
+                Kind.WAL_UNUSABLE,
                 Kind.START_BLOCKED,
                 Kind.STOPPED_FOR_REBUILD,
                 Kind.PEER_URL_MISMATCH);

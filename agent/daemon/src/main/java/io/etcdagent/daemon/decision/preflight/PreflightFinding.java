@@ -64,6 +64,8 @@ public record PreflightFinding(
         STOPPED_FOR_REBUILD(Severity.UNSAFE),
 
         SETTINGS_REJECTED(Severity.FATAL),
+        /** The running etcd could not replay its WAL. Unlike the other findings, this also blocks a plain stop. */
+        WAL_UNUSABLE(Severity.FATAL),
         POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),
         VALIDATION_CRASHED(Severity.PREDICTED),
         /** etcd rejects the host command. This is no proof, because it may lack a flag that the container gets. */

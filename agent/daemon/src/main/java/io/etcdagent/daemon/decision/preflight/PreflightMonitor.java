@@ -22,6 +22,7 @@ import io.etcdagent.protocol.HealthReport.CheckView;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -55,6 +56,7 @@ public final class PreflightMonitor implements AutoCloseable {
     private final Runnable rememberVolumes;
     private final Supplier<PreflightReport> preflight;
     private final Supplier<PendingRestart> pendingRestart;
+    private final WalCheck wal;
     private final SetupChecks setup;
     private final LocalIdentity identity;
     private final Spelling spelling;
@@ -84,6 +86,7 @@ public final class PreflightMonitor implements AutoCloseable {
             Runnable rememberVolumes,
             Supplier<PreflightReport> preflight,
             Supplier<PendingRestart> pendingRestart,
+            WalCheck wal,
             SetupChecks setup,
             LocalIdentity identity,
             Spelling spelling,
@@ -91,6 +94,7 @@ public final class PreflightMonitor implements AutoCloseable {
             Time time) {
         this.rememberVolumes = rememberVolumes;
         this.pendingRestart = pendingRestart;
+        this.wal = wal;
         this.setup = setup;
         this.identity = identity;
         this.nextCheck = time.after(Duration.ZERO);
@@ -140,6 +144,7 @@ public final class PreflightMonitor implements AutoCloseable {
         // Check for a pending restart first. After a change, the preflight runs etcd, which may exceed the caller's
         // timeout.
         latestPendingRestart = pendingRestart.get();
+        wal.checkIfChanged(cluster.get());
         latestReport = preflight.get();
         CheckView view = toView(latestReport, cluster.get(), spelling);
         preflightCheck = view;
@@ -162,6 +167,19 @@ public final class PreflightMonitor implements AutoCloseable {
                 .limit(MAX_PENDING_REFRESHES)
                 .toList());
         loop.wake();
+    }
+
+    /** Runs the {@link WalCheck} on the caller's thread, and has the health report agree with its result. */
+    public Optional<PreflightFinding> checkWal() {
+        Optional<PreflightFinding> finding = wal.check(cluster.get());
+        if (wal.findKnown(cluster.get()).isPresent() != latestReport.has(PreflightFinding.Kind.WAL_UNUSABLE)) {
+            // A refusal gets its steps from the plan, which must know of the damage by then.
+            latestReport = latestReport
+                    .excluding(Set.of(PreflightFinding.Kind.WAL_UNUSABLE))
+                    .with(wal.findKnown(cluster.get()));
+            refresh(time.signal());
+        }
+        return finding;
     }
 
     /**
@@ -206,7 +224,9 @@ public final class PreflightMonitor implements AutoCloseable {
         if (id == null) {
             return Stream.empty();
         }
-        Stream<Finding> critical = NodeMonitor.toFindings(latestChecks(), id);
+        Stream<Finding> critical = Stream.concat(
+                NodeMonitor.toFindings(latestChecks(), id),
+                wal.findKnown(view).map(damage -> Finding.of(Symptom.WAL_UNUSABLE, id)).stream());
         boolean rolledBack = latestReport.has(PreflightFinding.Kind.MEMBER_ROLLED_BACK)
                 && view.quorum() != Quorum.SERVING
                 && view.status(id).isEmpty();

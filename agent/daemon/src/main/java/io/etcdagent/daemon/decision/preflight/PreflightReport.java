@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * The result of a preflight.
@@ -63,6 +64,12 @@ public record PreflightReport(
         return findings.stream()
                 .flatMap(finding -> finding.nextSteps().stream())
                 .toList();
+    }
+
+    /** Returns a copy that also has the finding, if there is one. */
+    public PreflightReport with(Optional<PreflightFinding> finding) {
+        return new PreflightReport(
+                Stream.concat(findings.stream(), finding.stream()).toList(), peerSettings, pod);
     }
 
     /** Returns a copy without findings of the given kinds. */

@@ -216,9 +216,10 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
         List<Concern> concerns = new ArrayList<>();
         for (Finding finding : view.findings()) {
             if (finding.rank(view).harm() != Harm.NONE && !earlier.containsKey(finding.fact())) {
-                boolean diagnosed = (finding.symptom() == Symptom.DOWN || finding.symptom() == Symptom.PREFLIGHT)
-                        && !finding.isReported()
-                        && inputs.isDiagnosed();
+                boolean diagnosed =
+                        (finding.symptom() == Symptom.DOWN || finding.symptom().isLossOfFiles())
+                                && !finding.isReported()
+                                && inputs.isDiagnosed();
                 concerns.add(Concern.of(finding, view)
                         .consequenceIf(diagnosed
                                 || earlier.values().stream().anyMatch(better -> better.explains(finding, view))));

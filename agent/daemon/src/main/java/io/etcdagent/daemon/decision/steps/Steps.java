@@ -12,6 +12,7 @@ import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.OperationKind;
@@ -40,6 +41,11 @@ public final class Steps {
     public static final Step RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");
     public static final Step RECOVER = Step.here("To replace the member (no data is deleted)", Operate.RECOVER);
     public static final Step STOP_AND_RECOVER = RECOVER.withActions(List.of(Operate.STOP, Operate.RECOVER));
+    /** The stop of a member that could not start again, and is therefore replaced. */
+    public static final Operate STOP_DESPITE_WAL = new Operate(OperationRequest.of(OperationKind.STOP)
+            .withOverrides(List.of(GateId.PREFLIGHT.wireName()))
+            .withReason("damaged WAL"));
+
     public static final Step LEAVE =
             Step.here("To retire this host", Operate.LEAVE).optional();
 

@@ -82,7 +82,8 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
             }
             case UNREACHABLE -> exception(kind, isEtcdError ? errorText : describeTransportError(status), failure);
             case PERMISSION_DENIED -> permissionDenied(refusal, credentials.remedy(permission, errorText), failure);
-            case NOT_FOUND, COMPACTED, NO_SPACE, NO_LEADER, TOO_LARGE, REFUSED -> exception(kind, refusal, failure);
+            case NOT_FOUND, COMPACTED, NO_SPACE, NO_LEADER, TOO_LARGE, DAMAGED, REFUSED ->
+                exception(kind, refusal, failure);
         };
     }
 

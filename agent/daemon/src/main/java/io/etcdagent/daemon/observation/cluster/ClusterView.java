@@ -434,11 +434,15 @@ public record ClusterView(
         };
     }
 
-    /** Returns whether the member's agent says that etcd writes to deleted or replaced files. That can be forged. */
+    /** Returns whether the member's agent says that etcd could not start again from its files. That can be forged. */
     public boolean hasLostItsFiles(Member member) {
+        return findLossOfFiles(member).isPresent();
+    }
+
+    public Optional<Finding> findLossOfFiles(Member member) {
         return findings.stream()
-                .anyMatch(finding -> finding.symptom() == Symptom.PREFLIGHT
-                        && finding.member().equals(member.id()));
+                .filter(finding -> finding.symptom().isLossOfFiles() && finding.member().equals(member.id()))
+                .findFirst();
     }
 
     /** Returns whether too few of the other voters are known to run for the local member to get a quorum. */

@@ -151,7 +151,8 @@ public enum Symptom implements WireEnum {
     PREFLIGHT(
             Category.IMPAIRMENT,
             DiagnosisId.PREFLIGHT,
-            "etcd on {member} writes to files that were deleted or replaced");
+            "etcd on {member} writes to files that were deleted or replaced"),
+    WAL_UNUSABLE(Category.IMPAIRMENT, DiagnosisId.PREFLIGHT, "etcd on {member} could not start again from its WAL");
 
     /** How a symptom affects the cluster. */
     public enum Category {
@@ -197,6 +198,11 @@ public enum Symptom implements WireEnum {
             case CHANGED, REJECTS_CONNECTIONS, REPEATED_WARNING, FAILING_REQUESTS -> true;
             default -> false;
         };
+    }
+
+    /** Returns whether the member serves, but could not start again from the files that it has. */
+    public boolean isLossOfFiles() {
+        return this == PREFLIGHT || this == WAL_UNUSABLE;
     }
 
     /** Returns whether a member's own URLs contradict each other. */

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
@@ -29,8 +28,8 @@ import io.etcdagent.daemon.operation.engine.OperationRegistry.TrackedOperation;
 import io.etcdagent.daemon.operation.member.EtcdStarter;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
-import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HistoryEntry;
@@ -624,7 +623,7 @@ public final class Operations implements AutoCloseable {
             return (request.kind() == OperationKind.STOP || request.kind() == OperationKind.LEAVE)
                     && !request.dryRun()
                     && advisor.nextSteps(pendingWork().intent(), Optional.empty()).stream()
-                            .anyMatch(step -> step.continuesAfter(Operate.of(request.kind())));
+                            .anyMatch(step -> step.continuesAfter(request.kind()));
         } catch (RuntimeException e) {
             log.error("The planner failed with an internal error", e);
             return false;
@@ -805,13 +804,16 @@ public final class Operations implements AutoCloseable {
     }
 
     /** Publishes what has become of an operation, whose checkpoint is null if another has replaced it. */
-    private void publishOutcome(OperationEvents events, @Nullable OperationCheckpoint checkpoint, PendingWork pending) throws InterruptedException {
- OperationResult result = OperationHistory.resultAfterAgentRestart(events.view(), checkpoint, pending);
+    private void publishOutcome(OperationEvents events, @Nullable OperationCheckpoint checkpoint, PendingWork pending)
+            throws InterruptedException {
+        OperationResult result = OperationHistory.resultAfterAgentRestart(events.view(), checkpoint, pending);
         if (checkpoint != null && !checkpoint.isRunning()) {
             if (dependents.expectsAny() && !checkpoint.kind().isGuard()) {
                 // This can take minutes, during which a rollout must not take its step for done.
-                setPendingWork(new PendingWork.Cleanup(Notice.of("The agent is checking the services that depend on etcd."), /* done= */ true));
-                boolean done = result.state() == OperationState.SUCCEEDED || checkpoint.outcome() == OperationOutcome.RESTARTED;
+                setPendingWork(new PendingWork.Cleanup(
+                        Notice.of("The agent is checking the services that depend on etcd."), /* done= */ true));
+                boolean done = result.state() == OperationState.SUCCEEDED
+                        || checkpoint.outcome() == OperationOutcome.RESTARTED;
                 result = dependents.verify(result, done, events);
             }
             events.complete(checkpoint.phase(), result);

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.member;
 
 import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.preflight.PendingRestart;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
@@ -30,6 +31,7 @@ public final class LocalEtcd {
     private final Supplier<List<URI>> listenUrls;
     private final EtcdctlFactory etcdctl;
     private final Supplier<PreflightReport> preflight;
+    private final Supplier<Optional<PreflightFinding>> walCheck;
     private final Supplier<PendingRestart> pendingRestart;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
@@ -43,6 +45,7 @@ public final class LocalEtcd {
             Supplier<List<URI>> listenUrls,
             EtcdctlFactory etcdctl,
             Supplier<PreflightReport> preflight,
+            Supplier<Optional<PreflightFinding>> walCheck,
             Supplier<PendingRestart> pendingRestart,
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node,
@@ -54,6 +57,7 @@ public final class LocalEtcd {
         this.listenUrls = listenUrls;
         this.etcdctl = etcdctl;
         this.preflight = preflight;
+        this.walCheck = walCheck;
         this.pendingRestart = pendingRestart;
         this.configuredMember = configuredMember;
         this.node = node;
@@ -97,6 +101,11 @@ public final class LocalEtcd {
     /** Checks whether the next start of etcd is safe. Calls systemd and reads the data directory. */
     public PreflightReport runPreflight() {
         return preflight.get();
+    }
+
+    /** Checks that the running etcd could replay its WAL, which takes about a second for each few hundred megabytes. */
+    public Optional<PreflightFinding> checkWal() {
+        return walCheck.get();
     }
 
     /** Checks whether etcd has to restart to pick up a change. Calls systemd and reads etcd's settings. */

@@ -11,6 +11,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.util.Optional;
+import java.util.Set;
 
 /**
  * Stops etcd and keeps it down until a {@link StartOperation}. Neither the rescue timer nor a restarted agent starts
@@ -54,7 +55,10 @@ public sealed class StopOperation extends Operation permits RebootStopOperation 
 
     /** Reports what the preflight finds. It refuses nothing, because the operator may be stopping etcd to fix that. */
     private void warnOfNextStart() {
-        for (PreflightFinding finding : localEtcd.runPreflight().restartBlockers()) {
+        for (PreflightFinding finding : localEtcd
+                .runPreflight()
+                .excluding(Set.of(PreflightFinding.Kind.WAL_UNUSABLE))
+                .restartBlockers()) {
             run.reportProgress("warning: " + finding.message()
                     + (finding.remedy().isEmpty() ? "" : " Before you start etcd again: " + finding.remedy()));
         }

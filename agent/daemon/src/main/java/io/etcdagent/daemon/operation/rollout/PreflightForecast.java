@@ -126,6 +126,7 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
                     case SETTINGS_REJECTED, HOST_COMMAND_REJECTED -> "etcd would not start as it is set up";
                     case INVALID_CERTIFICATE -> "a certificate would not be accepted";
                     case NO_DATA, WRONG_DATA, NO_DATABASE, VOLUME_NOT_MOUNTED -> "etcd would not find its data";
+                    case WAL_UNUSABLE -> "etcd could not start again from its WAL";
                     case VERSION_SKEW -> "the installed etcd does not fit the cluster's version";
                     case PEER_URL_MISMATCH -> "etcd's peer URL would change";
                     default -> null;

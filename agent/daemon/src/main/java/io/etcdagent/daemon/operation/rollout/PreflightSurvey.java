@@ -191,6 +191,7 @@ public final class PreflightSurvey {
 
     /** Returns empty if the check hangs. It runs on the monitor's thread, so that the health report agrees with it. */
     private Optional<Answer> checkLocalHost(long request) throws InterruptedException {
+        monitor.checkWal();
         Time.Signal completed = time.signal();
         monitor.refresh(completed);
         if (!completed.await(TIMEOUT)) {

@@ -632,7 +632,8 @@ public final class RepairPlannerTest {
                                 .map(MemberList::quorum)
                                 .orElse(1),
                         new RebuildGates.LocalState(world.process() == ProcessState.RUNNING, OptionalLong.of(9)),
-                        new RebuildGates.DataSource("db", 9, 9, List.of(), SourceCondition.INTACT, Optional.empty()),
+                        new RebuildGates.DataSource(
+                                "db", 9, 9, List.of(), Optional.empty(), SourceCondition.INTACT, Optional.empty()),
                         new RebuildGates.Lag(OptionalLong.of(9), 9),
                         new RebuildGates.WalState.Backlog(0),
                         Optional.empty(),

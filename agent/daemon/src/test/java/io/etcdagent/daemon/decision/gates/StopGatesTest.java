@@ -13,6 +13,8 @@ import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
+import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -123,6 +125,19 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(threeMembers().rolledBack(2), "responding peer rolled back", UNHEALTHY_GATES),
                 failing(ClusterFixture.of(5).rolledBack(2), "one of five rolled back", "others-healthy"),
                 passing(threeMembers().rolledBack(1), "local member rolled back"),
+                failing(
+                        threeMembers().finding(Finding.of(Symptom.PREFLIGHT, id(2))),
+                        "peer has lost its files",
+                        "others-healthy"),
+                failing(
+                        threeMembers().finding(Finding.of(Symptom.WAL_UNUSABLE, id(2))),
+                        "peer's WAL is damaged",
+                        "others-healthy"),
+                passing(
+                        threeMembers()
+                                .finding(Finding.of(Symptom.WAL_UNUSABLE, id(1)))
+                                .finding(Finding.of(Symptom.PREFLIGHT, id(2))),
+                        "both need to be replaced"),
                 failing(threeMembers().lostWrites("Writes are lost."), "cluster lost writes", UNHEALTHY_GATES),
                 failing(
                         threeMembers().unstarted(4, false),

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
@@ -124,7 +125,12 @@ final class ChangeTrackerTest {
     }
 
     private Optional<Finding> find(ClusterView view, ActiveState state) {
-        return tracker.check(view, ClusterFixture.unit(state, Optional.of("run" + starts)), inMaintenance, true);
+        return tracker.check(
+                observe(view, ClusterFixture.unit(state, Optional.of("run" + starts))), inMaintenance, true);
+    }
+
+    private static HealthObservation observe(ClusterView view, UnitState unit) {
+        return new HealthObservation(view, Optional.of(unit), Optional.empty(), Instant.EPOCH);
     }
 
     private Detail suspicion(ClusterView view) {
@@ -219,7 +225,9 @@ final class ChangeTrackerTest {
                 0,
                 0);
         for (int minute = 0; minute < 3; minute++) {
-            assertEquals(shownAtOnce, tracker.check(WELL, starting, false, true).isPresent());
+            assertEquals(
+                    shownAtOnce,
+                    tracker.check(observe(WELL, starting), false, true).isPresent());
             nanos.addAndGet(ChangeTracker.PROBATION.toNanos() + 1);
         }
 

@@ -27,8 +27,10 @@ import io.etcdagent.testkit.KeyWriter;
 import io.etcdagent.testkit.LocalCluster;
 import java.io.IOException;
 import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
@@ -47,6 +49,7 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
 import org.junit.jupiter.api.io.TempDir;
 
 /** Tests the reading of a running etcd's file, which rests on behavior that etcd does not promise. */
@@ -159,6 +162,16 @@ class UsageReaderIT {
     void prefixes_fileIsNotTheMembers_readsThroughTheApi() throws Exception {
         Path olderCopy = Files.copy(file, directory.resolve("older"));
         writer.put("/b", "new").flush();
+        Path missing = directory.resolve("missing");
+
+        assertEquals(
+                olderCopy + " lacks etcd's latest commit", measure(olderCopy).limitation());
+        assertEquals(missing + " does not exist", measure(missing).limitation());
+        assertNull(measure(missing).oldRevisionBytes());
+    }
+
+    @Test
+    void prefixes_fileDiffersFromSnapshot_readsNoFurtherKeys() throws Exception {
         Path twin = directory.resolve("twin");
         // The twin is as recent and as intact as the member's own file, but has other values.
         EtcdConnection withTwin = TamperedConnection.of(etcd, receiver -> (ByteBuffer bytes, long remaining) -> {
@@ -168,15 +181,35 @@ class UsageReaderIT {
             }
             receiver.accept(bytes, remaining);
         });
-        Path missing = directory.resolve("missing");
 
-        assertEquals(
-                olderCopy + " lacks etcd's latest commit", measure(olderCopy).limitation());
-        assertEquals(
-                twin + " does not match etcd's snapshot",
-                measure(withTwin, twin).limitation());
-        assertEquals(missing + " does not exist", measure(missing).limitation());
-        assertNull(measure(missing).oldRevisionBytes());
+        EtcdException failure = assertThrows(EtcdException.class, () -> measure(withTwin, twin));
+
+        assertEquals("This member's database is damaged: it does not match etcd's snapshot.", failure.getMessage());
+    }
+
+    @Test
+    void prefixes_pageIsZeroed_keepsEveryReadAwayFromEtcd() throws Exception {
+        // This leaves one copy of each key in the file, and none in etcd's buffer.
+        etcd.defragment(TIMEOUT);
+        int key = Files.readString(file, ISO_8859_1).indexOf("/a/001000");
+        try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
+            channel.write(ByteBuffer.allocate(16 * 4096), key / 4096 * 4096L);
+        }
+        DataReader reader = reader(etcd, file);
+
+        List<Executable> reads = List.of(
+                () -> reader.prefixes(allKeys(), new RecordingOutput()),
+                () -> reader.keys(new KeysQuery(new byte[0], 0, false, false, 0), new RecordingOutput()),
+                () -> reader.prefixes(
+                        new PrefixesQuery("/a/001".getBytes(UTF_8), OptionalInt.empty(), 0, false),
+                        new RecordingOutput()));
+
+        for (Executable read : reads) {
+            assertEquals(
+                    EtcdException.Kind.DAMAGED,
+                    assertThrows(EtcdException.class, read).kind());
+        }
+        assertTrue(member.isHealthy());
     }
 
     @Test

@@ -2,58 +2,138 @@ package io.etcdagent.daemon.operation.engine;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.host.systemd.EtcdUnit.Dependent;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.host.time.Heartbeat;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.operation.OperationEvents;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
-import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.LongFunction;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 class DependentServicesTest {
-
-    private static final Notice DONE = Notice.of("Done.");
+    private static final OperationResult DONE = OperationResult.of(OperationState.SUCCEEDED, "Done.");
+    private static final Duration TIMEOUT = Duration.ofMinutes(5);
+    private static final Dependent A = new Dependent("a.service", true, "first");
+    private static final Dependent B = new Dependent("b.service", true, "first");
 
     @TempDir
     Path directory;
 
-    private List<String> running = List.of("a.service", "b.service");
+    private final AtomicLong nanos = new AtomicLong();
+
+    /** A wait takes no real time. */
+    private final Time time = new FakeTime(nanos::get) {
+        @Override
+        public Signal signal() {
+            return new Signal() {
+                @Override
+                public void raise() {}
+
+                @Override
+                public boolean await(Duration timeout) {
+                    nanos.addAndGet(timeout.toNanos());
+                    return false;
+                }
+            };
+        }
+    };
+
+    private final OperationEvents events = new OperationEvents(
+            EngineFixture.newCheckpoint("op", EngineFixture.request(OperationKind.START)),
+            "m1",
+            new Heartbeat(nanos::get),
+            time);
+
+    /** The services at a given second. */
+    private LongFunction<List<Dependent>> services = second -> List.of(A, B);
+
     private ActiveState etcd = ActiveState.ACTIVE;
 
     /** Each call stands for a restart of the agent. */
     private DependentServices load() {
         FakeUnit unit = new FakeUnit(() -> FakeUnit.state(etcd, "run")) {
             @Override
-            public List<String> runningDependents() {
-                return running;
+            public List<Dependent> dependents() {
+                return services.apply(Duration.ofNanos(nanos.get()).toSeconds());
             }
         };
-        return new DependentServices(unit, directory.resolve("dependents.json"));
+        return new DependentServices(unit, directory.resolve("dependents.json"), TIMEOUT, time);
+    }
+
+    private OperationResult verifyAfter(LongFunction<List<Dependent>> later) throws InterruptedException {
+        DependentServices dependents = load();
+        dependents.remember(false);
+        services = later;
+        return dependents.verify(DONE, true, events);
     }
 
     @Test
-    void report_serviceExitsDuringMaintenance_namesItOnceEtcdRuns() {
+    void verify_serviceExitsDuringMaintenance_failsOnceEtcdRuns() throws InterruptedException {
         load().remember(false);
         etcd = ActiveState.INACTIVE;
-        running = List.of("b.service");
-        assertEquals(DONE, load().report(DONE));
-
+        services = second -> List.of(B);
+        assertEquals(DONE, load().verify(DONE, true, events));
         load().remember(true);
         etcd = ActiveState.ACTIVE;
 
+        OperationResult result = load().verify(DONE, true, events);
+
+        assertEquals(OperationState.FAILED, result.state());
         assertEquals(
-                "Done. a.service ran before, but no longer does. To start what stopped with etcd: systemctl start a.service",
-                load().report(DONE).text());
-        assertEquals(DONE, load().report(DONE));
+                "a.service ran on m1 before, but no longer does. Done. To start it: systemctl start a.service",
+                result.message());
+        assertEquals(List.of("a.service"), events.view().stoppedServices());
+        assertEquals(DONE, load().verify(DONE, true, events));
     }
 
     @Test
-    void report_serviceWasStoppedBetweenUnrelatedOperations_saysNothing() {
+    void verify_serviceWasStoppedBetweenUnrelatedOperations_succeeds() throws InterruptedException {
         load().remember(false);
-        running = List.of("b.service");
+        services = second -> List.of(B);
 
-        load().remember(false);
+        assertEquals(DONE, verifyAfter(services));
+    }
 
-        assertEquals(DONE, load().report(DONE));
+    @Test
+    void verify_servicesWereUndisturbed_doesNotWait() throws InterruptedException {
+        assertEquals(DONE, verifyAfter(services));
+        assertEquals(0, nanos.get());
+    }
+
+    @Test
+    void verify_serviceWasAlreadyFailing_succeeds() throws InterruptedException {
+        services = second -> List.of(A, new Dependent(B.name(), false, "first"));
+
+        assertEquals(DONE, verifyAfter(second -> List.of(A)));
+    }
+
+    @Test
+    void verify_serviceTakesMinutesToStart_waitsForIt() throws InterruptedException {
+        assertEquals(DONE, verifyAfter(second -> List.of(A, new Dependent(B.name(), second > 200, "second"))));
+    }
+
+    @Test
+    void verify_serviceExitsSoonAfterItsStart_fails() throws InterruptedException {
+        verifyAfter(second -> second < 5 ? List.of(A, new Dependent(B.name(), true, "second")) : List.of(A));
+
+        assertEquals(List.of(B.name()), events.view().stoppedServices());
+    }
+
+    @Test
+    void verify_serviceIsActiveInEachAttemptOfRestartLoop_fails() throws InterruptedException {
+        verifyAfter(second -> List.of(A, new Dependent(B.name(), true, "attempt" + second / 3)));
+
+        assertEquals(List.of(B.name()), events.view().stoppedServices());
+        assertEquals(TIMEOUT.toNanos(), nanos.get());
     }
 }

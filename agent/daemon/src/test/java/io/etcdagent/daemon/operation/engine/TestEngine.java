@@ -98,7 +98,7 @@ public final class TestEngine {
                 List::of,
                 urls -> EtcdctlCommand.of(urls, Optional.empty()),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
-                () -> PendingRestart.NONE,
+                Optional::empty, () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE),
                 () -> ClusterFixture.of(3).cluster(),
