@@ -71,10 +71,10 @@ public record HealthPipeline(
         view = links.apply(view, onDemand);
         view = events.apply(view, unit, disruption());
         view = view.withFindings(hostFindings(view));
-        view = addresses.apply(findings.addReported(view), unit);
+        view = addresses.apply(probed.withCluster(findings.addReported(view)));
 
         // Why? What has changed, what does etcd say, and what do its data and its last exit show?
-        view = evidence.apply(view, unit, intent, onDemand);
+        view = evidence.apply(probed.withCluster(view), intent, onDemand);
         view = findings.publish(view, diagnoses.findCurrent(probed.withCluster(view), intent));
 
         preflight.onHealthCheck(view, unit);

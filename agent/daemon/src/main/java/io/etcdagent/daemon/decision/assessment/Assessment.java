@@ -107,6 +107,7 @@ public record Assessment(
         /** The member serves in {@code cluster}. */
         SERVING,
         RUNNING,
+        /** systemd waits to restart etcd. During an attempt of the same loop, the state is {@link #RUNNING}. */
         CRASH_LOOP,
         DOWN,
         UNKNOWN

@@ -251,14 +251,16 @@ final class Assessor {
         if (DiskEvidence.rolledBack(evidence).isMet()) {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
         }
-        if (preflight.has(Kind.WAL_UNUSABLE) || evidence.localMember().filter(evidence.cluster()::isDiverged).isPresent()) {
+        if (preflight.has(Kind.WAL_UNUSABLE)
+                || evidence.localMember().filter(evidence.cluster()::isDiverged).isPresent()) {
             return Data.DAMAGED;
         }
         // In a restart loop, the log may be that of an invocation that has not exited yet.
         boolean mayBeRemoved = evidence.cluster().members().isEmpty()
+                && evidence.observation().isInRestartLoop()
                 && evidence.observation()
                         .unit()
-                        .filter(unit -> unit.isInRestartLoop() && unit.result() == ServiceResult.SUCCESS)
+                        .filter(unit -> unit.result() == ServiceResult.SUCCESS)
                         .isPresent();
         Data withoutFinding = mayBeRemoved ? Data.SUSPECT : Data.USABLE;
         return matches.stream()

@@ -61,7 +61,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
         private boolean isRunning() {
             return observation
                     .unit()
-                    .filter(unit -> !unit.isDown() && !unit.isInRestartLoop())
+                    .filter(unit -> !unit.isDown() && !observation.isInRestartLoop())
                     .isPresent();
         }
     }
@@ -216,14 +216,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
      * so do the failed starts that the agent repeats itself.
      */
     private static List<Object> summarize(UnitState unit, HealthObservation observation, Intent intent) {
-        ClusterView view = observation.cluster();
-        // An attempt has left the loop once etcd answers.
-        boolean retrying = unit.isRetrying(observation.observedAt())
-                && view.localId().flatMap(view::status).isEmpty();
-        return unit.isInRestartLoop()
-                        || retrying
-                        || unit.isAbortingRetry()
-                        || (intent == Intent.KEEP_RUNNING && unit.isDown())
+        return observation.isInRestartLoop() || (intent == Intent.KEEP_RUNNING && unit.isDown())
                 ? List.of()
                 : List.of(unit.activeState(), unit.subState(), unit.result(), unit.invocationId());
     }

@@ -354,7 +354,7 @@ record Evidence(
         return invocationLog().stage() == InvocationLog.Stage.LOADING_DATA
                 || observation
                         .unit()
-                        .filter(unit -> !unit.isInRestartLoop())
+                        .filter(unit -> !observation.isInRestartLoop())
                         .flatMap(UnitState::since)
                         .filter(since -> since.plus(CATCH_UP_TIMEOUT).isAfter(observation.observedAt()))
                         .isPresent();
@@ -485,8 +485,9 @@ record Evidence(
         if (state == null) {
             return "Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage() + ".";
         }
-        String restarts =
-                state.describeRestarts().map(description -> "; " + description).orElse("");
+        String restarts = state.describeRestarts(observation.isInRestartLoop())
+                .map(description -> "; " + description)
+                .orElse("");
         return state.describe(node.unitName()) + restarts + ".";
     }
 
@@ -512,7 +513,7 @@ record Evidence(
 
     /** Returns how etcd last ended. systemd resets the result at each start, so during one, only its journal has that. */
     private ServiceResult lastResult(UnitState state) {
-        return state.isInRestartLoop() && state.isAwaitingReadiness() && log.isPreviousRelevant()
+        return observation.isInRestartLoop() && state.isAwaitingReadiness() && log.isPreviousRelevant()
                 ? log.previousResult().orElse(state.result())
                 : state.result();
     }

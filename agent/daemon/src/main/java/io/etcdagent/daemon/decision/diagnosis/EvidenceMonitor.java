@@ -14,6 +14,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.systemd.Journalctl.Entry;
@@ -56,7 +57,11 @@ public final class EvidenceMonitor implements AutoCloseable {
     /** How long etcd's warnings are ignored after a member has come or gone, because they are about that. */
     private static final Duration SETTLE_TIME = Duration.ofSeconds(3);
 
-    private record Check(ClusterView view, UnitState unit, Intent intent, boolean onDemand, Time.Signal done) {}
+    private record Check(HealthObservation observation, Intent intent, boolean onDemand, Time.Signal done) {
+        UnitState unit() {
+            return observation.unit().orElseThrow();
+        }
+    }
 
     private final ChangeTracker changes;
     private final EtcdUnit unit;
@@ -88,19 +93,20 @@ public final class EvidenceMonitor implements AutoCloseable {
     /**
      * Returns the view with the evidence.
      *
-     * @param view with the findings of all agents
+     * @param observation with the findings of all agents
      * @param onDemand whether a caller is waiting for this check
      */
-    public ClusterView apply(ClusterView view, Optional<UnitState> state, Intent intent, boolean onDemand)
+    public ClusterView apply(HealthObservation observation, Intent intent, boolean onDemand)
             throws InterruptedException {
+        ClusterView view = observation.cluster();
         // An operation checks many times a second.
-        if (state.isEmpty() || intent == Intent.OPERATING) {
+        if (observation.unit().isEmpty() || intent == Intent.OPERATING) {
             return view;
         }
-        Check check = new Check(view, state.get(), intent, onDemand, time.signal());
+        Check check = new Check(observation, intent, onDemand, time.signal());
         pending.set(Optional.of(check));
         loop.wake();
-        boolean unwell = ChangeTracker.isUnwell(view, state.get());
+        boolean unwell = ChangeTracker.isUnwell(view, check.unit());
         if (onDemand || unwell) {
             check.done().await(TIMEOUT);
         }
@@ -110,7 +116,7 @@ public final class EvidenceMonitor implements AutoCloseable {
 
     private Duration poll() {
         pending.getAndSet(Optional.empty()).ifPresent(check -> {
-            change = changes.check(check.view(), check.unit(), check.intent() == Intent.KEEP_STOPPED, check.onDemand());
+            change = changes.check(check.observation(), check.intent() == Intent.KEEP_STOPPED, check.onDemand());
             updateWarning(check);
             check.done().raise();
         });
@@ -118,7 +124,7 @@ public final class EvidenceMonitor implements AutoCloseable {
     }
 
     private void updateWarning(Check check) {
-        ClusterView view = check.view();
+        ClusterView view = check.observation().cluster();
         long now = time.nanos();
         List<Member> absent = view.observations().stream()
                 .map(MemberObservation::member)
@@ -134,10 +140,13 @@ public final class EvidenceMonitor implements AutoCloseable {
         Duration interval = check.onDemand()
                 ? ON_DEMAND_INTERVAL
                 : warning.isPresent() || view.isLocalMemberUnwell() ? ATTENTIVE_INTERVAL : ROUTINE_INTERVAL;
-        boolean running = check.unit().mainPid() != 0 && !check.unit().isInRestartLoop();
+
         // Whatever etcd says while it waits for absent members is no news.
         boolean waiting = view.quorum() != Quorum.SERVING && !absent.isEmpty();
-        if (!running || waiting || view.localId().isEmpty() || now - readNanos < interval.toNanos()) {
+        if (!check.observation().isEtcdRunning()
+                || waiting
+                || view.localId().isEmpty()
+                || now - readNanos < interval.toNanos()) {
             return;
         }
         readNanos = now;

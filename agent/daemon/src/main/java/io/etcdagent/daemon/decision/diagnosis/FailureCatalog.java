@@ -28,7 +28,6 @@ import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.HostIdentity;
@@ -638,7 +637,8 @@ final class FailureCatalog {
                     .nextStep(evidence -> finding.nextSteps())
                     .build("Do not force etcd to start: two clusters could accept writes.", NOT_RECOMMENDED);
         }
-        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA || finding.kind() == PreflightFinding.Kind.WAL_UNUSABLE
+        boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
+                || finding.kind() == PreflightFinding.Kind.WAL_UNUSABLE
                 || finding.kind() == PreflightFinding.Kind.CLUSTER_REPLACED
                 || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
         DiagnosisId id = switch (finding.kind()) {
@@ -724,11 +724,8 @@ final class FailureCatalog {
     private static List<Step> raiseStartTimeout(Evidence evidence) {
         InvocationLog.Stage stage = evidence.invocationLog().stage();
         boolean loading = stage == InvocationLog.Stage.CONFIGURING || stage == InvocationLog.Stage.LOADING_DATA;
-        boolean repeats = evidence.quorumWithoutMember().isMet()
-                && evidence.observation()
-                        .unit()
-                        .filter(UnitState::isInRestartLoop)
-                        .isPresent();
+        boolean repeats =
+                evidence.quorumWithoutMember().isMet() && evidence.observation().isInRestartLoop();
         return (loading || repeats) && evidence.cluster().localFault().isEmpty()
                 ? List.of(Step.here(
                         "Raise TimeoutStartSec= in " + evidence.node().unitName() + ", and reload the unit",

@@ -214,10 +214,7 @@ final class FailureMatcher {
     /** Adds what was measured. A fault of the host or the network explains why a running member does not keep up. */
     private static List<Match> withFindings(List<Match> failures, Evidence evidence) {
         ClusterView cluster = evidence.cluster();
-        boolean running = evidence.observation()
-                .unit()
-                .filter(unit -> unit.mainPid() != 0 && !unit.isInRestartLoop())
-                .isPresent();
+        boolean running = evidence.observation().isEtcdRunning();
         Optional<Finding> fault = cluster.localFault().filter(finding -> running);
         List<Match> matches = new ArrayList<>(failures);
         matches.removeIf(match -> fault.isPresent() && match.failure().kind() == Kind.SYMPTOM);

@@ -280,8 +280,7 @@ public final class JoinGates {
         if (host.servesIn(target)) {
             return fail("This host is already a member of this cluster.");
         }
-        boolean failing =
-                host.observation().unit().filter(UnitState::isInRestartLoop).isPresent();
+        boolean failing = host.observation().isInRestartLoop();
         boolean obsolete = host.hasDetected(target)
                 || host.observation().cluster().quorum() == Quorum.LOST
                 || (host.monitors(target)

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
@@ -174,7 +175,9 @@ public final class RebuildGates {
             String description,
             long revision,
             long index,
-            List<Member> members, Optional<String> digest, SourceCondition condition,
+            List<Member> members,
+            Optional<String> digest,
+            SourceCondition condition,
             Optional<String> error) {
 
         public static DataSource unreadable(SourceCondition condition, String reason) {
@@ -283,10 +286,7 @@ public final class RebuildGates {
      */
     public static List<GateView> checkStop(HealthObservation observation, String localName, OperationRequest request) {
         ClusterView cluster = observation.cluster();
-        boolean down = observation
-                .unit()
-                .filter(unit -> unit.isDown() || unit.isInRestartLoop())
-                .isPresent();
+        boolean down = observation.unit().filter(UnitState::isDown).isPresent() || observation.isInRestartLoop();
         if (down
                 || (cluster.quorum() != Quorum.SERVING
                         && cluster.clusterMismatch().isEmpty()

@@ -138,7 +138,9 @@ public final class StartGates {
         }
         UnitState unit = observation.unit().get();
         String restarts =
-                unit.describeRestarts().map(description -> "; " + description).orElse("") + ".";
+                unit.describeRestarts(observation.isInRestartLoop())
+                                .map(description -> "; " + description)
+                                .orElse("") + ".";
         String state = unit.describe("The etcd unit");
         // systemd also reports 0 if etcd has not exited, or has never run because an earlier command failed.
         String exit = unit.exitStatus() == 0 ? "" : ", exit status " + unit.exitStatus();

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.observation.cluster.Detail.Suspicion;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.protocol.RepairAction;
 import java.nio.file.Path;
@@ -99,11 +100,13 @@ public final class ChangeTracker {
     /**
      * Returns a {@link Symptom#CHANGED} finding if the member is unwell and its setup has changed.
      *
-     * @param view with the findings of all agents
+     * @param observation with the unit's state, and the findings of all agents
      * @param inMaintenance whether an operator has had the agent stop the member
      * @param onDemand whether a caller is waiting, who may just have edited a file
      */
-    public Optional<Finding> check(ClusterView view, UnitState unit, boolean inMaintenance, boolean onDemand) {
+    public Optional<Finding> check(HealthObservation observation, boolean inMaintenance, boolean onDemand) {
+        ClusterView view = observation.cluster();
+        UnitState unit = observation.unit().orElseThrow();
         boolean unwell = isUnwell(view, unit);
         boolean stopped = inMaintenance
                 || unit.activeState() == ActiveState.INACTIVE
@@ -122,7 +125,7 @@ public final class ChangeTracker {
                 unwell,
                 incident.isPresent() && incident.get().onset().isExpired(),
                 inMaintenance,
-                unit.isInRestartLoop() ? Optional.empty() : unit.invocationId());
+                observation.isInRestartLoop() ? Optional.empty() : unit.invocationId());
         Optional<Reading> valid = lastReading.filter(last -> last.situation().equals(situation));
         if (valid.isEmpty() || valid.get().expiry().isExpired() || (unwell && onDemand)) {
             lastReading = Optional.of(read(situation, valid.flatMap(Reading::candidate), view, unit));

@@ -349,7 +349,9 @@ final class ProbeConcerns {
             return Optional.empty();
         }
         String message = unit.describe(node.unitName())
-                + unit.describeRestarts().map("; "::concat).orElse("") + ".";
+                + unit.describeRestarts(observation.isInRestartLoop())
+                        .map("; "::concat)
+                        .orElse("") + ".";
         List<Step> steps = List.of();
         if (serving && unit.isAwaitingFork()) {
             message = "etcd serves, but systemd waits for it to fork, and will stop it when the start times out. "

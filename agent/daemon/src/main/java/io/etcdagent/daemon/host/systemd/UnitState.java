@@ -82,11 +82,6 @@ public record UnitState(
         return isAwaitingReadiness() && mainPid == 0;
     }
 
-    /** Returns whether etcd has failed and systemd is restarting it, or is about to. */
-    public boolean isInRestartLoop() {
-        return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && restarts > 0);
-    }
-
     /** Returns whether systemd has recently auto-restarted etcd and the unit has not been stopped since. */
     public boolean isRecentlyAutoRestarted(Instant now) {
         boolean isRecent =
@@ -95,21 +90,12 @@ public record UnitState(
     }
 
     /**
-     * Returns whether an automatic restart is in progress that may still fail. This includes an active unit, because
-     * with Type=simple each attempt counts as active from the moment at which its process exists (systemd.service(5)).
+     * Describes the automatic restarts since the last explicit start, or returns empty if there were none.
+     *
+     * @param inLoop the answer of {@code HealthObservation.isInRestartLoop}
      */
-    public boolean isRetrying(Instant now) {
-        return !isDown() && !isAutoRestarting() && (isInRestartLoop() || isRecentlyAutoRestarted(now));
-    }
-
-    /** Returns whether systemd is stopping an etcd that it has restarted, because that has failed too, as by a timeout. */
-    public boolean isAbortingRetry() {
-        return activeState == ActiveState.DEACTIVATING && restarts > 0 && result != ServiceResult.SUCCESS;
-    }
-
-    /** Describes the automatic restarts since the last explicit start, or returns empty if there were none. */
-    public Optional<String> describeRestarts() {
-        if (isInRestartLoop() && !isAutoRestarting()) {
+    public Optional<String> describeRestarts(boolean inLoop) {
+        if (inLoop && (isActive() || isAwaitingReadiness())) {
             // systemd has reset the status and the result for this attempt.
             return Optional.of("etcd is in a restart loop (restarts: " + restarts + ")");
         }

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
+import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
 import java.net.URI;
@@ -64,14 +65,15 @@ public final class OwnAddresses {
     }
 
     /** Returns the view with the findings. It must already have those of the other agents. */
-    public ClusterView apply(ClusterView view, Optional<UnitState> unit) {
+    public ClusterView apply(HealthObservation observation) {
+        ClusterView view = observation.cluster();
         Member local = view.localMember().orElse(null);
         EtcdSettings config = settings.get()
                 .map(LocalMember::settings)
                 .filter(EtcdSettings::isCertain)
                 .orElse(null);
-        UnitState running = unit.filter(state -> state.mainPid() != 0 && !state.isInRestartLoop())
-                .orElse(null);
+        UnitState running =
+                observation.unit().filter(state -> observation.isEtcdRunning()).orElse(null);
         if (local == null
                 || config == null
                 || running == null

@@ -74,7 +74,8 @@ public final class RebuildReleaseOperation extends Operation {
         if (replacement.participant().holdsBackEmptyMember()) {
             UnitState unit = localEtcd.unit().state();
             // An etcd that still runs on deleted files may have the only copy of its data.
-            if (!unit.isDown() && (unit.isInRestartLoop() || !lifecycle.mayBeListening())) {
+            if (!unit.isDown()
+                    && (!lifecycle.mayBeListening() || observer.observe().isInRestartLoop())) {
                 lifecycle.stopEtcd();
             }
         }

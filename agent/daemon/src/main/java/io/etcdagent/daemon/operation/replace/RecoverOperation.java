@@ -73,8 +73,12 @@ public final class RecoverOperation extends MemberReplacement {
     /** The verdict on the old data. Kept once the record is written, because stopping etcd changes the diagnosis. */
     private @Nullable DataVerdict verdict;
 
-    /** Whether the unit runs etcd through another program, according to the last evaluation. */
-    private boolean wrapped;
+    /**
+     * The result of the gates.
+     *
+     * @param wrapped whether the unit runs etcd through another program, such as a container engine
+     */
+    private record Evaluation(List<GateView> gates, HealthObservation observation, boolean wrapped) {}
 
     public RecoverOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
         super(run, services, replacement);
@@ -129,8 +133,10 @@ public final class RecoverOperation extends MemberReplacement {
         Deadline containerDeadline = run.time().after(CONTAINER_LOOP_TIMEOUT);
         while (true) {
             Optional<UnitState> before = readUnit();
-            List<GateView> gates = evaluate(stage);
-            if ((wrapped ? containerDeadline : deadline).isExpired() || !isInconclusive(gates, before)) {
+            Evaluation evaluation = evaluate(stage);
+            List<GateView> gates = evaluation.gates();
+            if ((evaluation.wrapped() ? containerDeadline : deadline).isExpired()
+                    || !isInconclusive(evaluation, before)) {
                 return gates;
             }
             try {
@@ -149,13 +155,14 @@ public final class RecoverOperation extends MemberReplacement {
      *
      * @param before the state of the unit before the evaluation
      */
-    private boolean isInconclusive(List<GateView> gates, Optional<UnitState> before) {
-        return hasLocalFailure(gates)
-                && readUnit()
-                        .filter(after -> !before.equals(Optional.of(after))
-                                || after.isRetrying(run.time().now())
-                                || (wrapped && after.isAutoRestarting()))
-                        .isPresent();
+    private boolean isInconclusive(Evaluation evaluation, Optional<UnitState> before) {
+        boolean betweenAttempts = !evaluation.wrapped()
+                && before.filter(UnitState::isAutoRestarting).isPresent();
+        return hasLocalFailure(evaluation.gates())
+                && ((evaluation.observation().isInRestartLoop() && !betweenAttempts)
+                        || readUnit()
+                                .filter(after -> !before.equals(Optional.of(after)))
+                                .isPresent());
     }
 
     private static boolean hasLocalFailure(List<GateView> gates) {
@@ -163,7 +170,7 @@ public final class RecoverOperation extends MemberReplacement {
                 .anyMatch(gate -> gate.is(GateId.MEMBER_DEAD) || gate.is(GateId.LOSS_ACCEPTED));
     }
 
-    private List<GateView> evaluate(GateStage stage) {
+    private Evaluation evaluate(GateStage stage) {
         // A recovery takes over an existing record of the local member, so that record does not block it.
         GateInput input =
                 services.gates().collect(stage, (cluster, record) -> run.node().isOriginOf(record));
@@ -179,7 +186,7 @@ public final class RecoverOperation extends MemberReplacement {
                 replacement.stagingEtcd().check(),
                 memberData.check(input.cluster().maxDbSize()),
                 input.spelling());
-        wrapped = context.joinSupport() instanceof RecoverGates.JoinSupport.Supported supported
+        boolean wrapped = context.joinSupport() instanceof RecoverGates.JoinSupport.Supported supported
                 && supported.hostCommand();
         List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
         gates.add(PreflightGate.checkReplacement(
@@ -188,7 +195,7 @@ public final class RecoverOperation extends MemberReplacement {
         if (input.configuredMember().isPresent()) {
             gates.add(verdict.check(input.configuredMember().get(), gates, run.request()));
         }
-        return gates;
+        return new Evaluation(gates, input.observation(), wrapped);
     }
 
     /** Compares the data again, now that etcd can no longer change it. The next evaluation uses the result. */
@@ -325,7 +332,9 @@ public final class RecoverOperation extends MemberReplacement {
                 return Optional.of(result.withPendingCleanup("Cleanup failed: " + e.getMessage()));
             }
         }
-        List<GateView> failedGates = Gate.failed(evaluate(GateStage.withoutLock(run))).stream()
+        List<GateView> failedGates = Gate.failed(
+                        evaluate(GateStage.withoutLock(run)).gates())
+                .stream()
                 .filter(gate -> REMOVAL_GATES.stream().anyMatch(gate::is))
                 .toList();
         return failedGates.isEmpty()

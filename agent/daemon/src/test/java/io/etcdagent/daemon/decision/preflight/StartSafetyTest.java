@@ -10,6 +10,7 @@ import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.decision.preflight.StartSafety.Examination;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import java.util.List;
@@ -55,6 +56,14 @@ final class StartSafetyTest {
     void judge_rollbackThatThePreflightMissed_forbidsStartWithoutQuorum() {
         assertFalse(judge(WITHOUT_QUORUM, Data.ROLLED_BACK, Level.POSSIBLE).safe());
         assertTrue(judge(WITHOUT_QUORUM, Data.SUSPECT, Level.POSSIBLE).safe());
-        assertTrue(judge(WITH_QUORUM, Data.ROLLED_BACK, Level.NONE).safe());
+    }
+
+    @Test
+    void judge_rollbackBesideQuorum_leadsToRecover() {
+        StartVerdict verdict = judge(WITH_QUORUM, Data.ROLLED_BACK, Level.NONE);
+
+        assertFalse(verdict.safe());
+        assertEquals(List.of(Steps.RECOVER), verdict.nextSteps());
+        assertTrue(judge(WITH_QUORUM, Data.SUSPECT, Level.NONE).safe());
     }
 }

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.host.systemd.EtcdUnit.Dependent;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.systemd.UnitName;
 import java.nio.file.Files;
@@ -14,6 +15,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -157,17 +159,17 @@ class SystemdUnitTest {
         assertEquals(
                 Optional.of(
                         "etcd is in a restart loop (restarts: 7, last exit: status 0, result: success), which may mean that the member was removed"),
-                state.describeRestarts());
+                state.describeRestarts(false));
     }
 
     @Test
     void describeRestarts_afterCrash_reportsRestartCount() throws Exception {
         assertEquals(
                 Optional.empty(),
-                state(merge(RUNNING, Map.of("NRestarts", "0"))).describeRestarts());
+                state(merge(RUNNING, Map.of("NRestarts", "0"))).describeRestarts(false));
         assertEquals(
                 Optional.of("etcd was restarted automatically (restarts: 2)"),
-                state(RUNNING).describeRestarts());
+                state(RUNNING).describeRestarts(false));
     }
 
     @Test
@@ -331,7 +333,7 @@ class SystemdUnitTest {
     }
 
     @Test
-    void runningDependents_followsServicesAndOmitsJobsTargetsAndOwnUnits() throws Exception {
+    void dependents_followsServicesAndOmitsTimerJobsTargetsAndOwnUnits() throws Exception {
         systemd.setProperties(Map.of(
                 "ActiveState",
                 "active",
@@ -342,11 +344,14 @@ class SystemdUnitTest {
                 "ConsistsOf",
                 "etcd-agent-guard.service"));
         systemd.setProperties("dead.service", Map.of("ActiveState", "failed", "WantedBy", "indirect.service"));
-        systemd.setProperties("indirect.service", Map.of("ActiveState", "active", "WantedBy", "etcd.service"));
-        systemd.setProperties("backup.service", Map.of("ActiveState", "activating", "Type", "oneshot"));
-        systemd.setProperties("looping.service", Map.of("ActiveState", "activating", "Type", "simple"));
+        systemd.setProperties(
+                "indirect.service", Map.of("ActiveState", "active", "InvocationID", "a1", "WantedBy", "etcd.service"));
+        systemd.setProperties("backup.service", Map.of("ActiveState", "active", "TriggeredBy", "backup.timer"));
+        systemd.setProperties("looping.service", Map.of("ActiveState", "activating", "InvocationID", "b2"));
 
-        assertEquals(List.of("indirect.service", "looping.service"), unit().runningDependents());
+        assertEquals(
+                Map.of("indirect.service", true, "looping.service", false),
+                unit().dependents().stream().collect(Collectors.toMap(Dependent::name, Dependent::active)));
     }
 
     @ParameterizedTest
