@@ -1,6 +1,5 @@
 package io.etcdagent.daemon;
 
-import io.etcdagent.daemon.decision.preflight.WalCheck;
 import static io.etcdagent.daemon.observation.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.api.AgentApi;
@@ -36,6 +35,7 @@ import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.decision.preflight.SetupChecks;
 import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
+import io.etcdagent.daemon.decision.preflight.WalCheck;
 import io.etcdagent.daemon.decision.report.IncidentHistory;
 import io.etcdagent.daemon.decision.report.Verdicts;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
@@ -183,7 +183,7 @@ public final class Agent implements AutoCloseable {
     // Decisions
     private final PendingRestartCheck pendingRestart;
     private final WalCheck walCheck;
- private final PreflightMonitor preflightMonitor;
+    private final PreflightMonitor preflightMonitor;
     private final EvidenceMonitor evidence;
     private final ReplacementServices replacement;
     private final HostAssessor assessor;
@@ -250,11 +250,12 @@ public final class Agent implements AutoCloseable {
         pendingRestart = new PendingRestartCheck(
                 host.unit(), this::readNextStart, platform::readProcess, config.stateDirectory(), time);
         walCheck = new WalCheck(this::settings, time);
- preflightMonitor = new PreflightMonitor(
+        preflightMonitor = new PreflightMonitor(
                 this::rememberVolumes,
                 () -> runPreflight(latestView()),
                 () -> pendingRestart.check(cluster.health().runningUnit()),
-                walCheck, new SetupChecks(host.unit(), identity, platform.network().newHttpClient(host.tls(), time::nanos)),
+                walCheck,
+                new SetupChecks(host.unit(), identity, platform.network().newHttpClient(host.tls(), time::nanos)),
                 identity,
                 host.identity().spelling(),
                 cluster::latestView,
@@ -413,7 +414,9 @@ public final class Agent implements AutoCloseable {
     // ---- decisions ----
 
     private PreflightReport runPreflight(ClusterView view) {
-        return host.operationStore().withoutExpectedFindings(host.preflight().check(view)).with(walCheck.findKnown(view));
+        return host.operationStore()
+                .withoutExpectedFindings(host.preflight().check(view))
+                .with(walCheck.findKnown(view));
     }
 
     /**
@@ -506,7 +509,7 @@ public final class Agent implements AutoCloseable {
                 this::listenUrls,
                 urls -> EtcdctlCommand.asAgent(urls, config.tls(), config.login()),
                 () -> host.preflight().check(cluster.checkedView()).with(walCheck.findKnown(latestView())),
- preflightMonitor::checkWal,
+                preflightMonitor::checkWal,
                 pendingRestart::check,
                 identity::configuredMember,
                 identity::node,
@@ -535,7 +538,7 @@ public final class Agent implements AutoCloseable {
                         coordination,
                         config.verifyTimeout(),
                         time),
-                new GateCheck(localEtcd, observer, coordination),
+                new GateCheck(localEtcd, observer, diagnoses, coordination),
                 new HookRunner(host.hooks(), config.hookTimeout()));
     }
 

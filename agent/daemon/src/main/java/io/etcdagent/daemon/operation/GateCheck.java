@@ -1,8 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.preflight.PreflightReport;
-import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.gates.BoundUnitsGate;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.GateInput;
@@ -11,6 +10,8 @@ import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.StopGates;
 import io.etcdagent.daemon.decision.gates.StopGates.LockState;
 import io.etcdagent.daemon.decision.gates.StopGates.RecordState;
+import io.etcdagent.daemon.decision.preflight.PreflightFinding;
+import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
@@ -50,11 +51,13 @@ public final class GateCheck {
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
+    private final Advisor advisor;
     private final Coordination coordination;
 
-    public GateCheck(LocalEtcd localEtcd, ClusterObserver observer, Coordination coordination) {
+    public GateCheck(LocalEtcd localEtcd, ClusterObserver observer, Advisor advisor, Coordination coordination) {
         this.localEtcd = localEtcd;
         this.observer = observer;
+        this.advisor = advisor;
         this.coordination = coordination;
     }
 
@@ -90,11 +93,27 @@ public final class GateCheck {
 
     /** Evaluates the stop gates. The recheck skips the slow preflight, which runs again before the start. */
     List<GateView> checkStop(GateStage stage) {
-        List<GateView> gates = checkCluster(stage, collect(stage));
+        GateInput input = collect(stage);
+        List<GateView> gates = checkCluster(stage, input);
         if (!stage.recordWritten()) {
             gates.addAll(checkHost(stage));
+            gates.replaceAll(gate -> gate.is(GateId.PREFLIGHT)
+                            && gate.passed()
+                            && stage.request().kind().beginsRestart()
+                    ? findUnsafeStart(input.observation()).orElse(gate)
+                    : gate);
         }
         return gates;
+    }
+
+    /** Examines a member that is not healthy, so that a restart refuses the same data as a start. */
+    private Optional<GateView> findUnsafeStart(HealthObservation observation) {
+        ClusterView cluster = observation.cluster();
+        return cluster.localMember()
+                .filter(member -> !cluster.isHealthy(member))
+                .map(member ->
+                        PreflightGate.checkStart(advisor.assess(observation).start(), localEtcd.spelling()))
+                .filter(gate -> !gate.passed());
     }
 
     /** Evaluates the gates of another stop of a member that still has its record, which takes the place of the lock. */
@@ -116,10 +135,12 @@ public final class GateCheck {
         List<GateView> gates = new ArrayList<>();
         Optional<PreflightFinding> wal = kind.stopsEtcd() ? localEtcd.checkWal() : Optional.empty();
         if (kind.beginsRestart()) {
-            gates.add(PreflightGate.checkRestart(localEtcd.runPreflight().with(wal), stage.overrides(), localEtcd.spelling()));
+            gates.add(PreflightGate.checkRestart(
+                    localEtcd.runPreflight().with(wal), stage.overrides(), localEtcd.spelling()));
         } else if (wal.isPresent()) {
             // The operator may be stopping etcd to fix whatever else the preflight finds, but cannot fix its WAL.
-            gates.add(PreflightGate.checkRestart(PreflightReport.PASSED.with(wal), stage.overrides(), localEtcd.spelling()));
+            gates.add(PreflightGate.checkRestart(
+                    PreflightReport.PASSED.with(wal), stage.overrides(), localEtcd.spelling()));
         }
         if (kind == OperationKind.STOP_FOR_REBOOT) {
             gates.add(checkBoot());

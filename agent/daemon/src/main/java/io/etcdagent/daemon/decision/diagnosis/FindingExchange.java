@@ -57,7 +57,8 @@ import org.slf4j.LoggerFactory;
  * Publishes the first finding about the local member with its evidence, and reads those of the other agents, so that every host can name
  * the cause. A host whose member was removed or has never started publishes its name with it.
  *
- * <p>A published finding is untrusted. It affects verdicts and advice, but no gate.
+ * <p>A published finding is untrusted. It affects verdicts and advice, and can permit nothing. The only gate that reads
+ * one refuses a stop beside a member that has lost its files.
  */
 public final class FindingExchange implements AutoCloseable {
 

@@ -54,7 +54,7 @@ public final class StopGates {
             hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.spelling())),
             hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
             hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
-            hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersHealthy)),
+            hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersReliable)),
             hard(
                     GateId.QUORUM_AFTER_STOP,
                     context -> context.evaluateOthers(others -> quorumAfterStop(others, context.allowOutage()))),
@@ -224,6 +224,29 @@ public final class StopGates {
         }
         return pass(
                 others.voters().isEmpty() ? "There is no other voter." : "Healthy: " + labels(others.voters()) + ".");
+    }
+
+    /**
+     * Passes if the other voters are healthy, and none would be lost with its next restart. This is the only gate that
+     * reads another agent's finding, because only that agent sees the files. A forged one can only refuse a stop.
+     * A member that has lost its own files is exempt, or two such members would block each other's replacement.
+     */
+    private static GateResult othersReliable(OtherMembers others) {
+        ClusterView cluster = others.cluster();
+        GateResult healthy = othersHealthy(others);
+        List<Member> damaged =
+                others.voters().stream().filter(cluster::hasLostItsFiles).toList();
+        if (!healthy.passed()
+                || damaged.isEmpty()
+                || others.subject().filter(cluster::hasLostItsFiles).isPresent()) {
+            return healthy;
+        }
+        return fail(
+                joinSentences(damaged.stream()
+                        .map(member ->
+                                cluster.findLossOfFiles(member).orElseThrow().describe(cluster))
+                        .toList()),
+                GateMessages.askHosts(damaged));
     }
 
     /**

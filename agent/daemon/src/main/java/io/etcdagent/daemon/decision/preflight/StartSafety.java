@@ -5,8 +5,11 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Data;
 import io.etcdagent.daemon.decision.assessment.StartVerdict;
 import io.etcdagent.daemon.decision.assessment.UniqueWrites;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.Quorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum;
+import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -70,6 +73,15 @@ public final class StartSafety {
             // The member could win an election, and erase the cluster's later writes.
             hazards.add(new PreflightFinding(
                     Kind.CLUSTER_ROLLED_BACK, examination.uniqueWrites().evidence(), List.of()));
+        }
+        if (examination.data() == Data.ROLLED_BACK
+                && RemainingQuorum.of(cluster).without(cluster::isLocal).answer() == Answer.YES) {
+            // The others do not need this member, which panics if the leader remembers how far it had come.
+            boolean serving = cluster.localMember().filter(cluster::isServing).isPresent();
+            hazards.add(new PreflightFinding(
+                    Kind.MEMBER_ROLLED_BACK,
+                    "This member's data was rolled back, so etcd cannot be relied on to rejoin with it.",
+                    List.of(serving ? Steps.STOP_AND_RECOVER : Steps.RECOVER)));
         }
         // The preflight has judged a reported rollback, but not one whose only sign is a panic in etcd's log.
         boolean reported = cluster.localId()

@@ -441,7 +441,8 @@ public record ClusterView(
 
     public Optional<Finding> findLossOfFiles(Member member) {
         return findings.stream()
-                .filter(finding -> finding.symptom().isLossOfFiles() && finding.member().equals(member.id()))
+                .filter(finding ->
+                        finding.symptom().isLossOfFiles() && finding.member().equals(member.id()))
                 .findFirst();
     }
 
@@ -621,7 +622,7 @@ public record ClusterView(
         return RemainingQuorum.of(this).failureTolerance();
     }
 
-    /** Returns whether the member has no problem of its own, and is expected to reconnect. */
+    /** Returns whether the member has no problem of its own, and is expected to reconnect and to survive a restart. */
     boolean isReliable(Member member) {
         return problems(member).isEmpty()
                 && findingsAbout(member).stream()
@@ -631,6 +632,7 @@ public record ClusterView(
     private static boolean isUnreliable(Finding finding) {
         return finding.is(Symptom.Category.CONNECTION)
                 || finding.is(Symptom.Category.FAULT)
+                || finding.symptom().isLossOfFiles()
                 || finding.symptom() == Symptom.ETCD_CANNOT_CONNECT
                 || finding.symptom() == Symptom.FLAPPING;
     }

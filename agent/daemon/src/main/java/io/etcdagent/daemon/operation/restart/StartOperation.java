@@ -128,7 +128,7 @@ public final class StartOperation extends Operation {
         Examination examination = Examination.of(services.advisor().assess(observation));
         GateView gate = PreflightGate.checkStart(lifecycle.starter().judgeRequest(examination), localEtcd.spelling());
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
-        return !gate.passed() && isUnitActive()
+        return !gate.passed() && isUnitActive() && !observation.isInRestartLoop()
                 ? GateView.pass(GateId.PREFLIGHT, "etcd is already running.").withSkipped(true)
                 : gate;
     }

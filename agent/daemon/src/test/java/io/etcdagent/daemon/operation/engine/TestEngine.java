@@ -98,7 +98,8 @@ public final class TestEngine {
                 List::of,
                 urls -> EtcdctlCommand.of(urls, Optional.empty()),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
-                Optional::empty, () -> PendingRestart.NONE,
+                Optional::empty,
+                () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE),
                 () -> ClusterFixture.of(3).cluster(),
@@ -152,7 +153,7 @@ public final class TestEngine {
 
     public OperationServices services() {
         EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
-        GateCheck gates = new GateCheck(localEtcd, observer, coordination);
+        GateCheck gates = new GateCheck(localEtcd, observer, ADVISOR, coordination);
         return new OperationServices(
                 localEtcd,
                 observer,
@@ -215,7 +216,8 @@ public final class TestEngine {
                 services(),
                 newCatalog()::specOf,
                 () -> EngineFixture.BOOT_ID,
-                new DependentServices(services().localEtcd().unit(), historyDirectory.resolve("dependents"), Duration.ZERO, time),
+                new DependentServices(
+                        services().localEtcd().unit(), historyDirectory.resolve("dependents"), Duration.ZERO, time),
                 new OperationHistory(historyDirectory, Optional.empty(), time),
                 kind -> event -> {},
                 time);
