@@ -295,7 +295,11 @@ scenario_remote_rebuild_after_two_lost_disks() {
     assert exits_with 3 remotely rebuild --accept-loss host2 && log "$output" && assert output_contains 'given up: host2, host3' &&
         assert exits_with 3 on_admin etcd-agentctl --host "$ssh_hosts,ssh://host7" rebuild --accept-loss host2,host3 &&
         assert output_contains 'given up: host2, host3, host7' || return 1
-    interrupt_every_step host1 host2 host3 rebuild --accept-loss host2,host3 && assert [ "$(count_old_data)" = $((before + 1)) ] &&
+    interrupt_every_step host1 host2 host3 rebuild --accept-loss host2,host3 || return 1
+    assert exits_with 0 remotely rebuild --accept-loss host2,host3 || return 1
+    log "$output"
+    assert output_contains 'has the members host1, host2, host3. Nothing was changed.' || return 1
+    assert [ "$(count_old_data)" = $((before + 1)) ] &&
         assert [ "$(etcdctl_with_long_timeout host3 get --prefix --keys-only /tracked/ | grep -c .)" -ge "$(wc -l <"$hosts_work/acknowledged")" ] &&
         assert restore_cluster_state
 }
@@ -369,7 +373,7 @@ send_signal() {
     on_host "$job_host" sh -c 'kill -s "$1" -- "$2$(cat /run/job)"' sh "$1" "$group"
 }
 
-# interrupt_every_step SOURCE HOST HOST ARGUMENT…: the last run finds nothing to do.
+# interrupt_every_step SOURCE HOST HOST ARGUMENT…: the last join ends without a client.
 interrupt_every_step() {
     local name signal=INT
     # A run that is killed may already have requested the next step, so all breakpoints are set in advance.
@@ -383,7 +387,7 @@ interrupt_every_step() {
         signal_job "$signal" . && clear_breakpoint "$name" || return 1
         if [ "$signal" = INT ]; then signal=KILL; else signal=INT; fi
     done
-    assert exits_with 0 remotely "${@:4}" && log "$output" && assert output_contains 'has the members host1, host2, host3. Nothing was changed.'
+    assert await_idle_cluster
 }
 
 count_old_data() { find "$hosts_work"/host[123]/root"$(data_directory)" -path '*/member.removed-*/snap/db' | wc -l; }

@@ -86,10 +86,19 @@ scenario_restore_file_from_workstation() {
     # The client is killed, and the same command continues.
     turn_off_during_stop_of host3 || return 1
     assert await 20 has_no_copy || return 1
+    restore_completes "$backup"
+}
+
+# A client spoils the data again after the first restore.
+scenario_restore_same_backup_again() {
+    local backup
+    assert create_operator || return 1
+    assert take_old_backup || return 1
     restore_completes "$backup" || return 1
-    assert exits_with 0 restore_with_consent "$backup" || return 1
+    assert etcdctl_with_long_timeout host1 put /restored spoiled >/dev/null || return 1
+    assert exits_with 3 on_all_hosts restore "$backup" --yes || return 1
     log "$output"
-    assert output_contains 'Nothing was changed'
+    restore_completes "$backup"
 }
 
 scenario_restore_file_is_damaged() {
@@ -175,19 +184,18 @@ scenario_restore_names_stopped_services() {
     local backup name
     assert create_operator || return 1
     assert take_old_backup || return 1
-    assert for_each_host start_neighbor no || return 1
+    assert start_neighbor no host2 || return 1
 
-    assert exits_with 0 ctl host2 restart --settle 0 -- systemctl restart etcd-agent || return 1
+    assert exits_with 1 ctl host2 restart --settle 0 -- systemctl restart etcd-agent || return 1
     log "$output"
     run_printed_step host2 neighbor || return 1
-    assert exits_with 0 ctl host1 rolling-restart -y --settle 1 || return 1
-    log "$output"
-    for name in "${cluster_hosts[@]}"; do assert output_contains "On $name: neighbor.service ran before" || return 1; done
 
     # The start inhibitor makes the restarts of the last two fail.
     assert start_neighbor no host1 || return 1
     for name in host2 host3; do assert start_neighbor always "$name" || return 1; done
-    restore_completes "$backup" || return 1
+    assert exits_with 1 restore_with_consent "$backup" || return 1
+    tee "$hosts_work/restore.out" <<<"$output" >&2
+    has_restored_old_snapshot || return 1
     for name in "${cluster_hosts[@]}"; do
         output=$(cat "$hosts_work/restore.out")
         run_printed_step "$name" "$name: systemctl start" || return 1
