@@ -25,7 +25,10 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
 
     private static final Duration REBOOT_REQUEST_TIMEOUT = Duration.ofMinutes(2);
 
-    /** Where logind keeps a scheduled shutdown: its MODE, and in USEC its time in microseconds since the epoch. */
+    /** How long the member stays stopped for jobs that the command has left in the background. */
+    private static final Duration BACKGROUND_TIMEOUT = Duration.ofMinutes(5);
+
+    /** Where logind keeps a scheduled shutdown: USEC is its time in microseconds since the epoch. */
     private static final Path SCHEDULED_SHUTDOWN = Path.of("/run/systemd/shutdown/scheduled");
 
     @Override
@@ -37,6 +40,7 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
         // etcd and the agent would take a variable that begins with ETCD_ for a setting.
         builder.environment().put("MEMBER_NAME", node.memberName());
         builder.environment().put("MEMBER_HOST", node.host());
+        BackgroundJobs jobs = new BackgroundJobs(builder);
         // systemd may kill the command as soon as this process has exited (KillMode=mixed).
         interruption.setDelaysShutdown(true);
         try {
@@ -45,13 +49,33 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
             interruption.setListener(() -> terminal.printError(
                     "Interrupted. Waiting for the command (process " + process.pid() + ") to end."));
             int status = process.waitFor();
-            return status == 0 ? Optional.empty() : Optional.of("The command failed with exit status " + status + ".");
+            interruption.setListener(() -> {});
+            Optional<String> unfinished = await(jobs);
+            return status == 0 ? unfinished : Optional.of("The command failed with exit status " + status + ".");
         } catch (IOException e) {
             return Optional.of(e.getMessage() + ".");
         } finally {
             interruption.setListener(() -> {});
             interruption.setDelaysShutdown(false);
         }
+    }
+
+    /** Waits for the command's background jobs, which could otherwise stop etcd during another member's turn. */
+    private Optional<String> await(BackgroundJobs jobs) throws InterruptedException {
+        List<Long> running = jobs.find();
+        for (int seconds = 0;
+                seconds < BACKGROUND_TIMEOUT.toSeconds() && !running.isEmpty() && !interruption.isRequested();
+                seconds++) {
+            if (seconds == 1) {
+                terminal.printError(
+                        "Waiting for process " + running.get(0) + ", which the command has left in the background.");
+            }
+            interruption.sleep(Duration.ofSeconds(1));
+            running = jobs.find();
+        }
+        return running.stream()
+                .findFirst()
+                .map(pid -> "The command has left process " + pid + " running in the background.");
     }
 
     @Override
@@ -85,10 +109,9 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
         } catch (IOException e) {
             return Optional.empty();
         }
-        // "shutdown -k" only sends the warning.
+
         return Optional.of(schedule.getProperty("USEC", ""))
-                .filter(micros -> micros.matches("\\d{1,18}")
-                        && !schedule.getProperty("MODE", "").startsWith("dry-"))
+                .filter(micros -> micros.matches("\\d{1,18}"))
                 .map(micros ->
                         Long.parseLong(micros) / 1_000_000 - Instant.now().getEpochSecond())
                 .map(seconds -> Duration.ofSeconds(Math.max(0, seconds)));
