@@ -422,12 +422,16 @@ public final class Agent implements AutoCloseable {
     /**
      * Records the volumes that hold etcd's data. A missing volume is forgotten only if the member is healthy without
      * it, which shows that its data was moved. An etcd that has started on the bare mount point may serve too, but a
-     * fresh health check detects that as a rollback.
+     * fresh health check detects that as a rollback. So may one whose volume was detached under it, but the WAL that has
+     * reappeared there is not its own.
      */
     private void rememberVolumes() {
         settings()
                 .ifPresent(member -> Volumes.ofData(config.stateDirectory())
-                        .remember(member.settings().storageDirectories(), cluster::isLocalMemberHealthy));
+                        .remember(
+                                member.settings().storageDirectories(),
+                                () -> cluster.isLocalMemberHealthy()
+                                        && preflightMonitor.checkWal().isEmpty()));
     }
 
     private HostAssessor newAssessor() {
