@@ -174,7 +174,9 @@ public final class RebuildScreen implements Operator {
             return "-";
         }
         if (plan.others().contains(candidate)) {
-            return plan.rebuilt() ? "join" : "stop, then join";
+            boolean learner = candidate.health().members().stream()
+                    .anyMatch(member -> member.learner() && member.name().equals(candidate.name()));
+            return (plan.rebuilt() ? "join" : "stop, then join") + (learner ? " as a voter" : "");
         }
         return plan.rebuilt() ? "is in the new cluster" : noun + " here";
     }
