@@ -137,8 +137,11 @@ public final class GateCheck {
         if (kind.beginsRestart()) {
             gates.add(PreflightGate.checkRestart(
                     localEtcd.runPreflight().with(wal), stage.overrides(), localEtcd.spelling()));
-        } else if (wal.isPresent()) {
+        } else if (wal.isPresent()
+                && (stage.request().allowOutage() || !localEtcd.runPreflight().has(PreflightFinding.Kind.NO_DATA))) {
             // The operator may be stopping etcd to fix whatever else the preflight finds, but cannot fix its WAL.
+            // Files that were replaced under etcd are reported already, and the stop is their repair if a quorum
+            // remains.
             gates.add(PreflightGate.checkRestart(
                     PreflightReport.PASSED.with(wal), stage.overrides(), localEtcd.spelling()));
         }
