@@ -40,7 +40,7 @@ public record Invocation(String text, Command command, Optional<String> endpoint
 
     /** The shell commands that have no effect on the simulated world. Any other one must not be skipped unnoticed. */
     private static final Pattern HARMLESS = Pattern.compile(
-            "(journalctl|findmnt|df|dmesg|ss|ip|uptime|etcd|curl|namei|ls|systemctl (daemon-reload|list-dependencies))( .*)?");
+            "(journalctl|findmnt|df|du|dmesg|ss|ip|uptime|etcd|curl|namei|ls|systemctl (daemon-reload|list-dependencies))( .*)?");
 
     private static final String ENDPOINTS = "--endpoints=";
 
