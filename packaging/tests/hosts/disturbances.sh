@@ -34,7 +34,8 @@ scenario_disturbance_service_is_gone() {
     assert add_drop_in host1 neighbor.service '[Service]' Restart=always 'ExecStartPre=sleep 25' || return 1
     assert exits_with 0 ctl host1 restart --settle 0 || return 1
     assert on_host host1 systemctl -q is-active neighbor || return 1
-    assert on_host host1 sh -c 'systemctl stop neighbor && rm -r /etc/systemd/system/neighbor.service.d'
+    assert on_host host1 systemctl stop neighbor || return 1
+    assert remove_drop_ins host1 neighbor.service
 }
 
 scenario_disturbance_service_pauses_rollout() {

@@ -46,7 +46,9 @@ scenario_maintenance_data_moved_under_etcd() {
     assert exits_with 5 ctl host2 health || return 1
     assert output_contains 'deleted or replaced' || return 1
     assert on_host host2 systemctl stop neighbor || return 1
-    run_printed_step host2 || return 1
+    expected_status=1 run_printed_step host2 || return 1
+    assert output_contains 'host2 has replaced member' || return 1
+    assert output_contains 'systemctl start neighbor.service' || return 1
     ends_incident
 }
 
