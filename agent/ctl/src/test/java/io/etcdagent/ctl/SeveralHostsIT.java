@@ -92,7 +92,8 @@ final class SeveralHostsIT extends CtlFixture {
             String[] restore = {hosts, "restore", backup, "--settle=0", "--accept-loss=node1,node2,node3"};
             assertEquals(3, assertOutContains("only if you accept the loss", ctl(hosts, "restore", backup)));
             assertEquals(0, assertOutContains("has the members node1, node2, node3.", ctl(restore)));
-            assertEquals(0, assertOutContains("Nothing was changed", ctl(restore)));
+            etcdctl.run("put", "/key", "spoiled");
+            assertEquals(0, assertOutContains("has the members node1, node2, node3.", ctl(restore)));
             agents.all()
                     .forEach(agent -> assertEquals(
                             "old", new Etcdctl(agent.endpoint()).values("/key").strip()));
