@@ -64,6 +64,10 @@ public record GateView(
         return new GateView(id.wireName(), true, false, evidence, null, List.of(next), false, null, null, null);
     }
 
+    public GateView withEvidence(String text) {
+        return new GateView(name, hard, passed, text, remedy, next, overridden, retryWith, causedBy, loss, skipped);
+    }
+
     public GateView withRemedy(String advice) {
         return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy, loss, skipped);
     }

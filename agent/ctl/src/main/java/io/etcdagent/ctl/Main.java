@@ -41,7 +41,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.StdioBridge;
 import java.io.FileDescriptor;
@@ -248,7 +247,7 @@ public final class Main {
             for (String name : names) {
                 CommandLine subcommand = command.getSubcommands().get(name);
                 if (subcommand == null) {
-                    return ctl.report(toFailure(new UnmatchedArgumentException(command, List.of(name)), List.of()));
+                    return ctl.report(toFailure(new UnmatchedArgumentException(command, List.of(name))));
                 }
                 command = subcommand;
             }
@@ -457,19 +456,13 @@ public final class Main {
         if (JSON_OPTION.matcher(options).find()) {
             ctl.format = EtcdAgentCtl.OutputFormat.JSON;
         }
-        ExitCode code = ctl.report(toFailure(e, List.of(arguments)));
+        ExitCode code = ctl.report(toFailure(e));
         ctl.finish();
         return code.code();
     }
 
-    private static Failure toFailure(ParameterException e, List<String> arguments) {
+    private static Failure toFailure(ParameterException e) {
         CommandLine commandLine = e.getCommandLine();
-        int separator = arguments.indexOf("--");
-        if (commandLine.getCommand() instanceof RolloutCommands.RollingRestartCommand
-                && separator >= 0
-                && separator < arguments.size() - 1) {
-            return Failure.of(ExitCode.USAGE, suggestRestartWithCommand(arguments, separator));
-        }
         List<String> subcommands = commandLine.getSubcommands().entrySet().stream()
                 .filter(command ->
                         !command.getValue().getCommandSpec().usageMessage().hidden())
@@ -495,20 +488,6 @@ public final class Main {
             }
         }
         return usageError(notice, commandLine);
-    }
-
-    /**
-     * Returns the answer to {@code rolling-restart -- COMMAND}. The hosts are a placeholder, because those of a rolling
-     * restart only say whom to ask, and not which members to restart.
-     */
-    private static Notice suggestRestartWithCommand(List<String> arguments, int separator) {
-        String dryRun = arguments.subList(0, separator).contains("--dry-run") ? " --dry-run" : "";
-        String command =
-                arguments.stream().skip(separator + 1L).map(ShellWords::quote).collect(Collectors.joining(" "));
-        return Notice.of("rolling-restart takes no command, but restart does.")
-                .withDetail("It goes through a list of hosts, such as ssh://e1,ssh://e2,ssh://e3.")
-                .withNext(NextStep.forCaller(
-                        "Fill in the hosts", "etcd-agentctl --host HOSTS restart" + dryRun + " -- " + command));
     }
 
     /** Returns the commands that the word begins, or that one slip of the finger turns into it. picocli's guesses are too loose. */

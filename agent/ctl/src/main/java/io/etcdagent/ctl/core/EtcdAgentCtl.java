@@ -179,7 +179,7 @@ public final class EtcdAgentCtl {
     /** Returns the selected host. A command that has selected none acts on one member, and so refuses a list. */
     public AgentHost host() throws CommandException {
         if (selected == null) {
-            requireOneHost(List.of());
+            requireOneHost();
             selected = hosts().get(0);
         }
         return selected;
@@ -188,10 +188,8 @@ public final class EtcdAgentCtl {
     /**
      * Refuses a list, and says what to name instead. The step has a placeholder, because the member is the operator's
      * choice.
-     *
-     * @param alternatives the ways to do the same on all members
      */
-    public void requireOneHost(List<NextStep> alternatives) throws CommandException {
+    private void requireOneHost() throws CommandException {
         if (hosts().size() > 1) {
             Notice notice = Notice.of("This command acts on one member, so name only that member's host.")
                     .withNext(NextStep.forCaller(
@@ -200,8 +198,7 @@ public final class EtcdAgentCtl {
                             commandLine()
                                     .withoutConsent()
                                     .setOption("--host", "HOST")
-                                    .toString()))
-                    .withNext(steps().apply(alternatives));
+                                    .toString()));
             throw new CommandException(ExitCode.USAGE, notice);
         }
     }

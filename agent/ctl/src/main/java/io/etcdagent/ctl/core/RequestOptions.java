@@ -1,11 +1,12 @@
 package io.etcdagent.ctl.core;
 
-import io.etcdagent.protocol.OperationRequest;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
 /** Options that several commands share. */
 public final class RequestOptions {
@@ -123,20 +124,27 @@ public final class RequestOptions {
         }
     }
 
-    /** The options for running a hook while etcd is stopped and for conditional restarts. */
-    public static final class HookOptions {
+    /** The command that runs while etcd is stopped. */
+    public static final class CommandParameters {
+        @Parameters(
+                paramLabel = "-- COMMAND",
+                hideParamSyntax = true,
+                description = "The command to run while etcd is stopped")
+        private List<String> words = new ArrayList<>();
 
-        @Option(
-                names = "--hook",
-                paramLabel = "NAME",
-                description = "Run /etc/etcd-agent/hooks.d/NAME as root while etcd is stopped. If the hook"
-                        + " fails, etcd is still started, but the restart is reported as failed")
-        private @Nullable String hook;
+        /** Returns the program and its arguments, or an empty list. */
+        public List<String> words(EtcdAgentCtl ctl) throws CommandException {
+            // "restart etcd" must not run etcd.
+            if (!words.equals(ctl.trailingArguments())) {
+                throw CommandException.usage("Unexpected argument: '" + words.get(0) + "'. A command must follow --.");
+            }
+            return words;
+        }
+    }
 
-        @Option(
-                names = "--reboot",
-                description =
-                        "Reboot the host while etcd is stopped. For a rollout or over TLS, root must have enabled that (see REBOOTS in etcd-agent(8))")
+    /** The options of a restart, whether of one member or of several. */
+    public static final class RestartOptions {
+        @Option(names = "--reboot", description = "Reboot the host while etcd is stopped")
         private boolean reboot;
 
         @Option(
@@ -151,25 +159,6 @@ public final class RequestOptions {
 
         public boolean isIfRequired() {
             return ifRequired;
-        }
-
-        /** Returns the name of the hook, or null for a plain restart. */
-        public @Nullable String name() throws CommandException {
-            if (reboot && hook != null) {
-                throw CommandException.usage("--hook and --reboot cannot be used together.");
-            }
-            if (ifRequired && hook != null) {
-                throw CommandException.usage("--hook and --if-required cannot be used together.");
-            }
-            if (!reboot) {
-                return hook;
-            }
-            return ifRequired ? OperationRequest.REBOOT_IF_REQUIRED : OperationRequest.REBOOT;
-        }
-
-        /** Returns whether to skip members without a pending restart. A conditional reboot uses a hook instead. */
-        public boolean isRestartIfRequired() {
-            return ifRequired && !reboot;
         }
     }
 }

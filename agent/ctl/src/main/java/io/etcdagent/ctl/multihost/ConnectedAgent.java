@@ -33,6 +33,11 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
     /** How long a first stop waits for an agent that is busy, as with the dry run of another caller. */
     private static final Duration BUSY_TIMEOUT = Duration.ofSeconds(10);
 
+    /** Returns the host of an agent that a procedure has handed back. */
+    static AgentHost hostOf(Agent agent) {
+        return ((ConnectedAgent) agent).host();
+    }
+
     @Override
     public HealthReport health() throws CommandException {
         return ask(AgentHost::checkHealth);

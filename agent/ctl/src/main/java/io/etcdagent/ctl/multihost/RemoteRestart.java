@@ -59,10 +59,6 @@ final class RemoteRestart implements ClusterRestart.Login {
                 : null;
     }
 
-    private AgentHost hostOf(Agent agent) {
-        return agents.get(agents.indexOf(agent)).host();
-    }
-
     @Override
     public boolean isOwnHost(Agent agent) {
         try {
@@ -76,7 +72,7 @@ final class RemoteRestart implements ClusterRestart.Login {
     }
 
     NextStep stepToContinue(List<Agent> remaining) {
-        List<AgentHost> hosts = remaining.stream().map(this::hostOf).toList();
+        List<AgentHost> hosts = remaining.stream().map(ConnectedAgent::hostOf).toList();
         if (input != null && !input.isEmpty()) {
             // A pasted command would run without its input.
             return NextStep.manual("Once all are healthy, repeat the command with its input and --host "
@@ -90,7 +86,7 @@ final class RemoteRestart implements ClusterRestart.Login {
     /** Refuses if the command on this host would get only a part of the input. */
     private void requireWholeInput(AgentHost host) throws CommandException {
         if (input != null && !input.isRepeatable()) {
-            Notice notice = Notice.of("Restart refused. " + host.name() + " was not stopped.")
+            Notice notice = Notice.of(task.name() + " refused. " + host.name() + " was not stopped.")
                     .withDetail("The input cannot be repeated for each host: the limit is "
                             + FileSize.format(RepeatedInput.MAX_BYTES) + ".")
                     .withNext(NextStep.manual("Provide it on each host instead, as in -- sh -c 'COMMAND <FILE'"));
@@ -102,19 +98,19 @@ final class RemoteRestart implements ClusterRestart.Login {
     void checkHosts() throws CommandException, IOException, InterruptedException {
         for (ConnectedAgent agent : agents) {
             if (agent.host().ssh().isPresent() && !interruption.isRequested()) {
-                check(agent.host());
+                check(agent);
             }
         }
     }
 
-    private void check(AgentHost host) throws CommandException, IOException, InterruptedException {
+    private void check(ConnectedAgent agent) throws CommandException, IOException, InterruptedException {
+        AgentHost host = agent.host();
         Process process = ssh(host)
                 .ctlProcess(arguments(/* dryRun= */ true), /* withTerminal= */ false)
                 .redirectOutput(Redirect.DISCARD)
                 .start();
         process.getOutputStream().close();
-        Notice refusal =
-                Notice.of("Restart refused: the command cannot run on " + host.name() + ". Nothing was stopped.");
+        Notice refusal = Notice.of(task.name() + " refused because of " + host.name() + ". Nothing was stopped.");
         if (!process.waitFor(CHECK_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             process.destroy();
             throw CommandException.refused(refusal.withDetail("The dry run there timed out."), List.of());
@@ -125,10 +121,11 @@ final class RemoteRestart implements ClusterRestart.Login {
             return;
         }
         String errors = new String(process.getErrorStream().readNBytes(MAX_ERROR_BYTES), StandardCharsets.UTF_8);
-        refusal = refusal.withDetails(errors.lines().limit(1).toList());
-        if (status == ExitCode.USAGE.code() && task.reboot()) {
-            refusal = refusal.withDetail("--reboot needs etcd-agent 0.5.0 there, and root or sudo without a password.");
-        } else if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
+        refusal = refusal.withDetails(errors.lines()
+                .limit(1)
+                .map(line -> line.replace(Failure.PREFIX, ""))
+                .toList());
+        if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
             refusal = refusal.withDetail("Log in as root, or as a user who may run 'sudo etcd-agentctl restart'.");
         }
         throw CommandException.refused(refusal, List.of());
@@ -139,7 +136,7 @@ final class RemoteRestart implements ClusterRestart.Login {
      */
     @Override
     public ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException {
-        AgentHost host = hostOf(agent);
+        AgentHost host = ConnectedAgent.hostOf(agent);
         requireWholeInput(host);
 
         // With a terminal, the command can prompt, and Ctrl-C goes to that host instead of this process.
@@ -165,7 +162,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         ctl.json()
                 .setFailure(Failure.of(
                         result,
-                        Notice.of("The restart of " + host.name() + " has not succeeded.")
+                        Notice.of(task.name() + " of " + host.name() + " has not succeeded.")
                                 .withDetail("Standard error has that host's output.")));
         return result;
     }

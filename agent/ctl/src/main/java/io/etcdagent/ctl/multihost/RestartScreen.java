@@ -5,6 +5,7 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
+import io.etcdagent.ctl.core.FollowUpCommand;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.OperationRunner;
@@ -17,20 +18,26 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.Action.Operate;
-import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.SshTransport;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Collectors;
 
 /** Checks and confirms a restart with a command or a reboot, and connects its procedure to the terminal and the hosts. */
 public final class RestartScreen implements Console {
@@ -43,57 +50,100 @@ public final class RestartScreen implements Console {
         this.ctl = ctl;
         this.task = task;
         this.interruption = ctl.delayExit();
+        // systemd starts nothing during a shutdown, and another host starts its member by itself.
+        interruption.exitOnShutdown(this::reportShutdown);
     }
 
     /**
-     * Runs the task on the selected hosts.
+     * Runs the task on the one selected host, which may be the local one.
      *
      * @param confirmed whether a reboot needs no prompt
      */
-    public ExitCode run(boolean confirmed) throws AgentException, CommandException, IOException, InterruptedException {
-        // systemd starts nothing during a shutdown, and another host starts its member by itself.
-        interruption.exitOnShutdown(this::reportShutdown);
-        requireUsableHosts();
-        Survey survey = Survey.of(ctl.hosts());
-        survey.requireAll();
-        requireOneCluster(survey);
-        List<ConnectedAgent> agents = survey.reports().entrySet().stream()
-                .map(report -> new ConnectedAgent(
-                        ctl, report.getKey(), report.getValue().node(), interruption))
-                .toList();
+    public ExitCode runOnMember(boolean confirmed)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        requireUsable(ctl.host());
+        boolean asks = task.reboot() && needsPrompt(confirmed);
+        List<ConnectedAgent> agents = connect(Survey.ofOneCluster(ctl.hosts()));
         RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
         remote.checkHosts();
-        ClusterRestart restart = new ClusterRestart(task, agents, remote, this);
         if (task.options().dryRun()) {
-            return dryRun(agents, restart);
+            return new OperationRunner(ctl).run(task.dryRun());
         }
-        if (task.reboot() || agents.size() > 1) {
-            requireStartable(agents);
+        ClusterRestart restart = new ClusterRestart(task, agents, remote, this);
+        if (asks && restart.check().isEmpty()) {
+            return ExitCode.REFUSED;
         }
-        if (task.reboot()) {
-            List<Agent> order = restart.order();
-            if (!confirmed && !confirm(order)) {
-                return ctl.reportNotConfirmed();
-            }
-            if (order.size() > 1 && order.stream().anyMatch(remote::isOwnHost)) {
-                showProgress("This host goes last, because its reboot ends this command.");
-            }
+        if (restart.remaining().isEmpty()) {
+            return ExitCode.OK;
         }
-        ConnectedAgent first = agents.get(0);
-        if (first.host().ssh().isEmpty()) {
-            return new MemberRestart(task, first, new LocalMachine(ctl.terminal(), first.node(), interruption), this)
+        if (asks && !confirm(restart.order())) {
+            return ctl.reportNotConfirmed();
+        }
+        ConnectedAgent agent = agents.get(0);
+        if (agent.host().ssh().isEmpty()) {
+            return new MemberRestart(task, agent, new LocalMachine(ctl.terminal(), agent.node(), interruption), this)
                     .run();
         }
         try {
             return restart.run();
         } finally {
-            if (agents.size() > 1) {
-                summarize(restart, remote);
-            }
-            if (ctl.isJson()) {
-                collectResults(agents);
-            }
+            collectResults(agents);
         }
+    }
+
+    /**
+     * Runs the task on each of the SSH hosts in {@code --host}, once all have passed the checks.
+     *
+     * @param confirmed whether no prompt is needed
+     */
+    public ExitCode runOnList(boolean confirmed)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        requireSshHosts();
+        boolean asks = needsPrompt(confirmed);
+        Survey survey = Survey.ofOneCluster(ctl.hosts());
+        List<ConnectedAgent> agents = connect(survey);
+        RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
+        showProgress("Checking " + Place.joinWords(names(agents)) + ".");
+        remote.checkHosts();
+        ClusterRestart restart = new ClusterRestart(task, agents, remote, this);
+        Optional<List<OperationView>> checks = restart.check();
+        if (checks.isEmpty()) {
+            return ExitCode.REFUSED;
+        }
+        survey.findUnlisted()
+                .forEach(member -> showProgress(
+                        NextStep.sanitizeName(member.name()) + " is left out, because --host does not list it."));
+        List<Agent> order = restart.order();
+        if (task.options().dryRun()) {
+            return showPlan(order, checks.get());
+        }
+        if (asks && !order.isEmpty() && !confirm(order)) {
+            return ctl.reportNotConfirmed();
+        }
+        if (task.reboot() && order.size() > 1 && order.stream().anyMatch(remote::isOwnHost)) {
+            showProgress("This host goes last, because its reboot ends this command.");
+        }
+        try {
+            return restart.run();
+        } finally {
+            summarize(restart, remote);
+            collectResults(agents);
+        }
+    }
+
+    private boolean needsPrompt(boolean confirmed) throws CommandException {
+        if (confirmed || task.options().dryRun()) {
+            return false;
+        }
+        ctl.requireInteractive();
+        return true;
+    }
+
+    private List<ConnectedAgent> connect(Survey survey) {
+        return survey.reports().entrySet().stream()
+                .map(report -> new ConnectedAgent(
+                        ctl, report.getKey(), report.getValue().node(), interruption))
+                .toList();
     }
 
     private void reportShutdown() {
@@ -102,89 +152,96 @@ public final class RestartScreen implements Console {
         NoticeLayout.format(notice, Color.PLAIN).forEach(this::showProgress);
     }
 
-    private void requireUsableHosts() throws CommandException {
-        ctl.agentOptions.requireExplicitHosts();
-        for (AgentHost host : ctl.hosts()) {
-            if (host.address().isEmpty()) {
-                requireLocalPrivileges();
-            } else if (host.ssh().isEmpty()) {
-                Notice notice = Notice.of("A command cannot run on " + host.name() + " over TLS. Nothing was stopped.")
-                        .withDetail("Use ssh:// in --host, or do your work between these steps, one host at a time.")
-                        .withNext(NextStep.forUnit(Place.HERE, "To stop the member", Operate.STOP))
-                        .withNext(NextStep.forUnit(Place.HERE, "To start it afterward", Operate.START));
-                throw new CommandException(ExitCode.USAGE, ctl.steps(host).apply(notice));
-            }
+    private void requireUsable(AgentHost host) throws CommandException {
+        if (host.address().isEmpty()) {
+            requireLocalPrivileges();
+        } else if (host.ssh().isEmpty()) {
+            Notice notice = Notice.of(describeNeedForLogin())
+                    .withDetail("Use ssh:// in --host, or do your work between these steps.")
+                    .withNext(NextStep.forUnit(Place.HERE, "To stop the member", Operate.STOP))
+                    .withNext(NextStep.forUnit(Place.HERE, "To start it afterward", Operate.START));
+            throw new CommandException(ExitCode.USAGE, ctl.steps(host).apply(notice));
         }
+    }
+
+    private String describeNeedForLogin() {
+        return (task.command().isEmpty() ? "A reboot" : "A command") + " needs a login over SSH. Nothing was stopped.";
     }
 
     private void requireLocalPrivileges() throws CommandException {
         if (!task.command().isEmpty() && !ctl.isExecutable(task.command().get(0))) {
-            throw CommandException.usage("Command not found: " + task.command().get(0) + ". Nothing was stopped.");
+            String program = task.command().get(0);
+            throw CommandException.usage("Command not found: " + program
+                    + (program.contains(" ") ? ". For a shell line, use: -- sh -c '...'" : ""));
         }
         if (task.reboot() && !CurrentUser.isRoot()) {
             throw CommandException.usage("Only root can reboot the host. Use sudo.");
         }
     }
 
-    private static void requireOneCluster(Survey survey) throws CommandException {
-        List<String> ids = survey.reports().values().stream()
-                .map(report -> report.node().memberId())
-                .filter(Objects::nonNull)
-                .toList();
-        if (survey.hostsByCluster().size() > 1 || Set.copyOf(ids).size() < ids.size()) {
-            throw CommandException.refused(
-                    Notice.of("Restart refused. Nothing was stopped.")
-                            .withDetail(
-                                    survey.hostsByCluster().size() > 1
-                                            ? survey.describeClusters()
-                                            : "Two of the hosts have the same member."),
-                    List.of());
+    /** Answers a command line without SSH hosts with the same one that has them. */
+    private void requireSshHosts() throws AgentException, CommandException {
+        if (ctl.hosts().stream().allMatch(host -> host.ssh().isPresent())) {
+            return;
         }
+        List<String> hosts = ctl.hosts().size() > 1
+                ? ctl.hosts().stream().map(AgentHost::name).toList()
+                : findHostNames(ctl.agent().members());
+        String list = hosts.stream()
+                .map(host -> SshTransport.SCHEME + NextStep.sanitizeName(host))
+                .collect(Collectors.joining(","));
+        FollowUpCommand command =
+                ctl.commandLine().removeOption("--socket").setOption("--host", list.isEmpty() ? "HOSTS" : list);
+        throw new CommandException(
+                ExitCode.USAGE,
+                Notice.of(describeNeedForLogin())
+                        .withNext(NextStep.forCaller("Where you can log in to all hosts", command.toString())));
     }
 
-    /** Shows the first host that would be refused, or else the order. */
-    private ExitCode dryRun(List<ConnectedAgent> agents, ClusterRestart restart)
-            throws AgentException, CommandException, InterruptedException {
-        if (agents.size() == 1) {
-            return new OperationRunner(ctl).run(task.dryRun());
+    /** Returns the host of each member as its agent calls it, or else the member's name. */
+    private static List<String> findHostNames(MembersView cluster) {
+        List<AgentView> agents = Objects.requireNonNullElse(cluster.agents(), List.of());
+        return cluster.members().stream()
+                .map(member -> agents.stream()
+                        .filter(agent -> agent.memberId().equals(member.id()))
+                        .map(AgentView::host)
+                        .findFirst()
+                        .orElse(member.name()))
+                .sorted()
+                .toList();
+    }
+
+    private ExitCode showPlan(List<Agent> order, List<OperationView> checks) {
+        for (Agent agent : order) {
+            checks.stream()
+                    .filter(check -> check.memberId().equals(agent.node().memberId()))
+                    .forEach(check -> ctl.setResult(ConnectedAgent.hostOf(agent), check));
         }
-        List<Agent> planned = new ArrayList<>();
-        for (Agent agent : restart.order()) {
-            OperationView result = agent.run(task.dryRun());
-            if (result.state() != OperationState.SUCCEEDED) {
-                showProgress("On " + agent.node().memberName() + ":");
-                agent.showResult(result);
-                return ExitCode.of(result.state());
-            }
-            if (result.skipped()) {
-                agent.showResult(result);
-            } else {
-                planned.add(agent);
-                ctl.setResult(agents.get(agents.indexOf(agent)).host(), result);
-            }
-        }
-        if (!planned.isEmpty()) {
+        if (!order.isEmpty()) {
             Notice notice =
-                    Notice.of("Dry run: all gates pass. The order would be " + String.join(", ", names(planned)) + ".");
+                    Notice.of("Dry run: all gates pass. The order would be " + String.join(", ", names(order)) + ".");
             ctl.terminal().print(notice.summary());
             ctl.json().setSummary(notice);
         }
         return ExitCode.OK;
     }
 
-    /** Refuses if a member would not come back. The other gates may pass by the time of its turn. */
-    private void requireStartable(List<ConnectedAgent> agents) throws CommandException, InterruptedException {
-        for (ConnectedAgent agent : agents) {
-            List<GateView> failed = agent.run(task.dryRun()).gates().stream()
-                    .filter(gate -> !gate.passed() && (gate.is(GateId.START_AT_BOOT) || gate.is(GateId.PREFLIGHT)))
-                    .toList();
-            if (!failed.isEmpty()) {
-                throw CommandException.refused(
-                        Notice.of((task.reboot() ? "Reboot" : "Restart") + " refused because of "
-                                + agent.node().memberName() + ". Nothing was stopped."),
-                        ctl.steps(agent.host()).applyToGates(failed));
+    /** Shows each finding once, with the hosts that have it, and with the steps for one of them. */
+    @Override
+    public void showRefusal(Map<Agent, List<GateView>> failedGates) {
+        Map<String, GateView> findings = new TreeMap<>();
+        Map<String, Set<String>> hosts = new HashMap<>();
+        failedGates.forEach((agent, gates) -> {
+            for (GateView gate : ctl.steps(ConnectedAgent.hostOf(agent)).applyToGates(GateView.rootCauses(gates))) {
+                String key = gate.name() + " " + gate.evidence();
+                Set<String> names = hosts.computeIfAbsent(key, ignored -> new TreeSet<>());
+                names.add(agent.node().memberName());
+                findings.put(key, gate.withEvidence(String.join(", ", names) + ": " + gate.evidence()));
             }
-        }
+        });
+        List<GateView> gates = List.copyOf(findings.values());
+        Notice notice = Notice.of(task.name() + " refused. Nothing was stopped.");
+        ctl.report(Failure.of(CommandException.refused(ctl.withRetryStep(notice, gates), gates)));
     }
 
     private boolean confirm(List<Agent> order) throws IOException {
@@ -192,8 +249,8 @@ public final class RestartScreen implements Console {
         try {
             return !isInterrupted()
                     && ctl.terminal()
-                            .confirm(Text.rebootQuestion(
-                                    names(order), task.options().ifRequired()));
+                            .confirm(Text.question(
+                                    task.name(), names(order), task.options().ifRequired()));
         } finally {
             interruption.setDelaysExit(true);
         }
@@ -213,6 +270,9 @@ public final class RestartScreen implements Console {
 
     /** Asks for the last operation of the task on each host, because the process there has printed only text. */
     private void collectResults(List<ConnectedAgent> agents) {
+        if (!ctl.isJson()) {
+            return;
+        }
         for (ConnectedAgent agent : agents) {
             try {
                 agent.operations().stream()
@@ -235,7 +295,7 @@ public final class RestartScreen implements Console {
         }
     }
 
-    private static List<String> names(List<Agent> agents) {
+    private static List<String> names(List<? extends Agent> agents) {
         return agents.stream().map(agent -> agent.node().memberName()).toList();
     }
 

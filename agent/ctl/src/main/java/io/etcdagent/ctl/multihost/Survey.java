@@ -7,6 +7,7 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProtocolException;
@@ -103,6 +104,35 @@ public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentE
         for (Map.Entry<AgentHost, AgentException> failure : failures.entrySet()) {
             throw new CommandException.AgentFailed(failure.getKey(), failure.getValue());
         }
+    }
+
+    /** Surveys the hosts of a list that is to be worked through. Refuses unless all respond, as distinct members of one cluster. */
+    public static Survey ofOneCluster(List<AgentHost> hosts) throws CommandException, InterruptedException {
+        Survey survey = of(hosts);
+        survey.requireAll();
+        List<String> ids = survey.memberIds();
+        boolean mixed = survey.hostsByCluster().size() > 1;
+        if (mixed || Set.copyOf(ids).size() < ids.size()) {
+            throw CommandException.refused(
+                    Notice.of("The list in --host is refused. Nothing was stopped.")
+                            .withDetail(mixed ? survey.describeClusters() : "Two of the hosts have the same member."),
+                    List.of());
+        }
+        return survey;
+    }
+
+    private List<String> memberIds() {
+        return reports.values().stream()
+                .map(report -> report.node().memberId())
+                .filter(Objects::nonNull)
+                .toList();
+    }
+
+    /** Returns the members that are on none of the hosts. At least one host must have responded. */
+    public List<MemberHealth> findUnlisted() {
+        return reports.values().iterator().next().members().stream()
+                .filter(member -> !memberIds().contains(member.id()))
+                .toList();
     }
 
     /** Returns the hosts of each cluster, by its ID. A host whose agent knows no cluster is left out. */

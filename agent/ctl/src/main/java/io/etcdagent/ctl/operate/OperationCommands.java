@@ -13,24 +13,19 @@ import io.etcdagent.ctl.multihost.RestoreFile;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.rebuild.ClusterRebuild;
 import io.etcdagent.ctl.restart.RestartTask;
-import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Action.Call;
-import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutKind;
-import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.Upload;
 import java.io.IOException;
 import java.net.HttpURLConnection;
-import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -102,15 +97,15 @@ public final class OperationCommands {
                         + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
                 "With -- COMMAND, waits for its turn, stops the member, runs COMMAND on its host, and starts the member."
                         + " etcd is also started if COMMAND fails or is interrupted; the exit status is then not 0. COMMAND gets the variables"
-                        + " MEMBER_NAME and MEMBER_HOST. With ssh:// hosts in --host, goes through them, leader last, and ends at the first failure.",
-                "With --reboot, asks for confirmation, and reboots each host unless its COMMAND has failed. That needs root or sudo there. The next host waits until the member is healthy after the boot."
+                        + " MEMBER_NAME and MEMBER_HOST.",
+                "With --reboot, asks for confirmation, and reboots the host unless COMMAND has failed. That needs root or sudo there.",
+                "For all members, use 'rolling-restart'. A list in --host does the same for the listed members."
             },
             footer = {
                 "  etcd-agentctl restart --dry-run",
                 "  etcd-agentctl restart --reason 'new settings'",
                 "  etcd-agentctl restart --if-required",
                 "  etcd-agentctl restart -- apt-get -y upgrade",
-                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 restart --reboot -- ./patch",
                 "  etcd-agentctl restart --reboot --reason 'new kernel'"
             })
     public static final class RestartCommand extends StoppingCommand {
@@ -123,61 +118,31 @@ public final class OperationCommands {
         private @Nullable String requestId;
 
         @Mixin
-        private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
+        private final RequestOptions.RestartOptions options = new RequestOptions.RestartOptions();
 
         @Mixin
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
 
-        @Parameters(
-                paramLabel = "-- COMMAND",
-                hideParamSyntax = true,
-                description = "The command to run while etcd is stopped")
-        private List<String> command = new ArrayList<>();
+        @Mixin
+        private final RequestOptions.CommandParameters command = new RequestOptions.CommandParameters();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.RESTART)
-                    .withHook(hook.name())
-                    .withIfRequired(hook.isRestartIfRequired())
+                    .withIfRequired(options.isIfRequired())
                     .withSettleSeconds(settle.seconds());
-            // "restart etcd" must not run etcd.
-            if (!command.equals(ctl.trailingArguments())) {
-                throw CommandException.usage(
-                        "Unexpected argument: '" + command.get(0) + "'. A command must follow --.");
+            List<String> words = command.words(ctl);
+            boolean hasList = ctl.hosts().size() > 1;
+            if (words.isEmpty() && !options.isReboot()) {
+                return hasList
+                        ? RolloutCommands.startOnListedMembers(ctl, RolloutKind.RESTART, request, yes.isSet())
+                        : new OperationRunner(ctl).run(request);
             }
-            boolean reboot = hook.isReboot();
-            boolean confirmed = !reboot || yes.isSet() || request.dryRun();
-            if (!confirmed) {
-                ctl.requireInteractive();
-            }
-            boolean overTls = ctl.hosts().stream()
-                    .anyMatch(host -> host.address().isPresent() && host.ssh().isEmpty());
-            if (command.isEmpty() && (!reboot || overTls)) {
-                return runInAgent(ctl, request, confirmed);
-            }
-            if (!reboot && (request.hook() != null || request.ifRequired())) {
-                throw CommandException.usage(
-                        "A command cannot be used with --hook, or with --if-required unless there is --reboot.");
-            }
-            OperationRequest options = request.withHook(null)
-                    .withIfRequired(hook.isIfRequired())
-                    .withRequestId(Objects.requireNonNullElse(
-                            requestId, UUID.randomUUID().toString()));
-            return new RestartScreen(ctl, new RestartTask(options, command, reboot)).run(confirmed);
-        }
-
-        /** Runs the restart as one operation. A caller over TLS has no login on the host, so its reboot needs the hook. */
-        private ExitCode runInAgent(EtcdAgentCtl ctl, OperationRequest request, boolean confirmed)
-                throws AgentException, CommandException, IOException, InterruptedException {
-            ctl.requireOneHost(List.of(
-                    NextStep.forUnit(Place.HERE, "To restart all members instead", StartRollout.of(RolloutKind.RESTART))
-                            .optional()));
-            OperationRunner runner = new OperationRunner(ctl);
-            return confirmed
-                    ? runner.run(request)
-                    : runner.runWithPrompt(
-                            request, plan -> Text.rebootQuestion(List.of(plan.memberName()), hook.isIfRequired()));
+            ctl.agentOptions.requireExplicitHosts();
+            RestartScreen screen =
+                    new RestartScreen(ctl, RestartTask.of(request.withRequestId(requestId), words, options.isReboot()));
+            return hasList ? screen.runOnList(yes.isSet()) : screen.runOnMember(yes.isSet());
         }
     }
 
@@ -240,7 +205,7 @@ public final class OperationCommands {
                 "Shrink the database file by releasing unused space",
                 "The member is unresponsive while etcd rewrites the file, so the same lock and gates apply as for a"
                         + " restart. To see whether it is needed, run 'etcd-agentctl prefixes'.",
-                "In a cluster of one or two members, use --allow-outage on each host instead of --cluster."
+                "A list in --host selects the listed members. In a cluster of one or two members, use --allow-outage on each host instead."
             },
             footer = {
                 "  etcd-agentctl defragment --dry-run",
@@ -253,7 +218,7 @@ public final class OperationCommands {
 
         @Option(
                 names = {"-y", "--yes"},
-                description = "With --cluster: do not ask for confirmation")
+                description = "For several members: do not ask for confirmation")
         private boolean yes;
 
         @Override
@@ -265,25 +230,13 @@ public final class OperationCommands {
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = request(OperationKind.DEFRAGMENT);
-            if (!cluster) {
-                ctl.requireOneHost(List.of(NextStep.forUnit(
-                                Place.HERE,
-                                "To defragment all members instead",
-                                StartRollout.of(RolloutKind.DEFRAGMENT))
-                        .optional()));
-                return new OperationRunner(ctl).run(request);
+            if (cluster) {
+                return RolloutCommands.start(
+                        ctl, RolloutCommands.toRollout(RolloutKind.DEFRAGMENT, request), yes, /* detach= */ false);
             }
-            if (request.allowOutage() || request.overrides() != null) {
-                throw CommandException.usage(
-                        "--allow-outage and --override cannot be used with --cluster. Omit --cluster, and run the command on each host.");
-            }
-            return RolloutCommands.start(
-                    ctl,
-                    RolloutRequest.of(RolloutKind.DEFRAGMENT)
-                            .withReason(reason.text())
-                            .withDryRun(request.dryRun()),
-                    yes,
-                    false);
+            return ctl.hosts().size() > 1
+                    ? RolloutCommands.startOnListedMembers(ctl, RolloutKind.DEFRAGMENT, request, yes)
+                    : new OperationRunner(ctl).run(request);
         }
     }
 

@@ -8,6 +8,10 @@ import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.EventFollower;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.RequestOptions;
+import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.RestartScreen;
+import io.etcdagent.ctl.multihost.Survey;
+import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.LiveScreen;
 import io.etcdagent.ctl.terminal.Terminal;
@@ -16,6 +20,8 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutChangeRequest;
@@ -55,22 +61,20 @@ public final class RolloutCommands {
             name = "rolling-restart",
             description = {
                 "Restart all members, or reboot their hosts, one at a time",
-                "The leader is restarted last. A failure pauses the rolling restart. The rollout runs on the agents,"
-                        + " so Ctrl-C does not stop it. Use 'rollout pause' or 'rollout abort' instead."
-                        + " --hook and --reboot require /etc/etcd-agent/cluster.key on every host.",
+                "The leader is restarted last. The agents run the restart as a rollout, which a failure pauses. Ctrl-C does not stop it; use 'rollout pause' or 'rollout abort'.",
+                "With -- COMMAND or --reboot, goes through the ssh:// hosts in --host instead, and does on each what 'restart' does. Every host is checked first, and the first failure ends the run.",
                 "Gates that can be overridden: preflight."
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
                 "  etcd-agentctl rolling-restart --reason 'new settings'",
                 "  etcd-agentctl rolling-restart --if-required --yes",
-                "  etcd-agentctl rolling-restart --hook NAME --reason 'security updates'",
-                "  etcd-agentctl rolling-restart --reboot --if-required --reason 'new kernel'"
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 rolling-restart -- ./patch",
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 rolling-restart --reboot"
             })
-    public static final class RollingRestartCommand implements ClusterCommand {
-
+    public static final class RollingRestartCommand implements Subcommand {
         @Mixin
-        private final RequestOptions.HookOptions hook = new RequestOptions.HookOptions();
+        private final RequestOptions.RestartOptions restart = new RequestOptions.RestartOptions();
 
         @Option(
                 names = "--members",
@@ -78,18 +82,34 @@ public final class RolloutCommands {
                 description = "Names or IDs of the members to restart (default: all voting members)")
         private @Nullable String members;
 
+        @Option(names = "--detach", description = "Return as soon as the rollout has started")
+        private boolean detach;
+
         @Mixin
         private final StartOptions options = new StartOptions();
+
+        @Mixin
+        private final RequestOptions.CommandParameters command = new RequestOptions.CommandParameters();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            return options.start(
-                    ctl,
-                    RolloutRequest.of(RolloutKind.RESTART)
-                            .withHook(hook.name())
-                            .withIfRequired(hook.isRestartIfRequired())
-                            .withMembers(parseMembers()));
+            OperationRequest request = options.toRequest().withIfRequired(restart.isIfRequired());
+            List<String> words = command.words(ctl);
+            if (!words.isEmpty() || restart.isReboot()) {
+                if (members != null || detach) {
+                    throw usage(
+                            "--members and --detach cannot be used with a command or --reboot. Select the members with --host.");
+                }
+                return new RestartScreen(ctl, RestartTask.of(request, words, restart.isReboot()))
+                        .runOnList(options.isConfirmed());
+            }
+            if (request.dryRun() && detach) {
+                throw usage("--detach and --dry-run cannot be used together.");
+            }
+            RolloutRequest rollout = toRollout(RolloutKind.RESTART, request).withMembers(parseMembers());
+            ctl.selectResponding();
+            return start(ctl, rollout, options.isConfirmed(), detach);
         }
 
         /** Returns the selected members, or null for all members. */
@@ -140,30 +160,18 @@ public final class RolloutCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            return options.start(
-                    ctl,
-                    RolloutRequest.of(RolloutKind.UPGRADE)
-                            .withHook(hook)
-                            .withTargetVersion(version.replaceFirst("^v", "")));
+            RolloutRequest request = toRollout(RolloutKind.UPGRADE, options.toRequest())
+                    .withHook(hook)
+                    .withTargetVersion(version.replaceFirst("^v", ""));
+            return start(ctl, request, options.isConfirmed(), /* detach= */ false);
         }
     }
 
     /** The options that a rolling restart and an upgrade have in common. */
     static final class StartOptions {
 
-        @Option(
-                names = "--window",
-                paramLabel = "WINDOW",
-                description =
-                        "Restart members only during this window, such as 'Sat 02:00-05:00 UTC', or '02:00-05:00' (daily,"
-                                + " local time). Remaining members wait for the next window")
-        private @Nullable String window;
-
         @Mixin
         private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
-
-        @Option(names = "--detach", description = "Return as soon as the rollout has started")
-        private boolean detach;
 
         @Mixin
         private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
@@ -174,17 +182,17 @@ public final class RolloutCommands {
         @Mixin
         private final RequestOptions.OverrideOption overrides = new RequestOptions.OverrideOption();
 
-        ExitCode start(EtcdAgentCtl ctl, RolloutRequest request)
-                throws AgentException, CommandException, IOException, InterruptedException {
-            if (confirmation.isDryRun() && detach) {
-                throw usage("--detach and --dry-run cannot be used together.");
-            }
-            RolloutRequest complete = request.withReason(reason.text())
+        /** Returns the restart of each member. */
+        OperationRequest toRequest() throws CommandException {
+            return OperationRequest.of(OperationKind.RESTART)
+                    .withReason(reason.text())
                     .withSettleSeconds(settle.seconds())
                     .withDryRun(confirmation.isDryRun())
-                    .withOverrides(overrides.gates(reason))
-                    .withWindow(window);
-            return RolloutCommands.start(ctl, complete, confirmation.isConfirmed(), detach);
+                    .withOverrides(overrides.gates(reason));
+        }
+
+        boolean isConfirmed() {
+            return confirmation.isConfirmed();
         }
     }
 
@@ -298,6 +306,38 @@ public final class RolloutCommands {
 
     private static ExitCode show(EtcdAgentCtl ctl, RolloutView rollout) {
         return ctl.print(rollout, view -> RolloutFormatter.format(view, ctl.now(), true, ctl.steps()));
+    }
+
+    /** Returns the rollout that runs the request on all members. */
+    static RolloutRequest toRollout(RolloutKind kind, OperationRequest request) throws CommandException {
+        if (request.allowOutage() || (kind == RolloutKind.DEFRAGMENT && request.overrides() != null)) {
+            throw usage((request.allowOutage() ? "--allow-outage" : "--override")
+                    + " applies to one member at a time. Run the command on each host.");
+        }
+        return RolloutRequest.of(kind)
+                .withReason(request.reason())
+                .withIfRequired(request.ifRequired())
+                .withSettleSeconds(request.settleSeconds())
+                .withDryRun(request.dryRun())
+                .withOverrides(request.overrides());
+    }
+
+    /** Starts a rollout for the members of the hosts in {@code --host}. */
+    static ExitCode startOnListedMembers(
+            EtcdAgentCtl ctl, RolloutKind kind, OperationRequest request, boolean confirmed)
+            throws AgentException, CommandException, IOException, InterruptedException {
+        RolloutRequest rollout = toRollout(kind, request);
+        Survey survey = Survey.ofOneCluster(ctl.hosts());
+        List<String> listed = survey.reports().values().stream()
+                .map(report -> Objects.requireNonNullElse(
+                        report.node().memberId(), report.node().memberName()))
+                .toList();
+        ctl.selectResponding();
+        return start(
+                ctl,
+                survey.findUnlisted().isEmpty() ? rollout : rollout.withMembers(listed),
+                confirmed,
+                /* detach= */ false);
     }
 
     /**

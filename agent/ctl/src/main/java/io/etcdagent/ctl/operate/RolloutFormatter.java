@@ -211,13 +211,11 @@ public final class RolloutFormatter {
 
     /** Returns the question that confirms a plan. */
     static String formatQuestion(RolloutView plan) {
-        if (!OperationRequest.isRebootHook(plan.hook())) {
-            return "Start the rollout?";
-        }
         List<String> names = plan.membersInState(RolloutMemberState.PENDING).stream()
                 .map(member -> formatShortName(plan, member))
                 .toList();
-        return Text.rebootQuestion(names, !OperationRequest.REBOOT.equals(plan.hook()));
+        return Text.question(
+                plan.kind() == RolloutKind.DEFRAGMENT ? "Defragment" : "Restart", names, plan.ifRequired());
     }
 
     /** Formats the result of a watched rollout. */
@@ -440,6 +438,9 @@ public final class RolloutFormatter {
                                     .stripTrailingZeros()
                                     .toPlainString() + "s");
         }
+        Stream.ofNullable(rollout.overrides())
+                .flatMap(List::stream)
+                .forEach(gate -> command.addOption("--override", gate));
         return command.addOption("--window", rollout.window()).addOption("--reason", rollout.reason());
     }
 

@@ -5,8 +5,10 @@ import io.etcdagent.ctl.core.EventFollower;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Durations;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.LockView;
+import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -17,7 +19,9 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -71,7 +75,7 @@ public final class ClusterRestart {
 
     /** Returns the order of the remaining hosts: the leader last, unless this process would not survive until then. */
     public List<Agent> order() throws CommandException {
-        if (remaining.size() == 1) {
+        if (remaining.size() <= 1) {
             return remaining();
         }
         List<String> leaders = remaining.get(0).health().members().stream()
@@ -84,6 +88,60 @@ public final class ClusterRestart {
                 .toList();
     }
 
+    /**
+     * Checks every host before any member is stopped, so that no run ends halfway for a reason that was known at its
+     * beginning. A host that needs nothing counts as done. Each host checks again in its turn.
+     *
+     * @return the dry runs of the remaining hosts, or empty if the task must not begin
+     */
+    public Optional<List<OperationView>> check() throws CommandException, InterruptedException {
+        List<OperationView> passed = new ArrayList<>();
+        Map<Agent, List<GateView>> refused = new LinkedHashMap<>();
+        for (Agent agent : orderOfChecks()) {
+            // Other maintenance is waited for, unless the task is not going to begin anyway.
+            OperationView result = task.options().dryRun() || !refused.isEmpty()
+                    ? agent.run(task.dryRun())
+                    : turn.take(agent, List.of(task.dryRun())).orElse(null);
+            if (result == null) {
+                console.showProgress("Nothing was stopped.");
+                return Optional.empty();
+            }
+            List<GateView> failed =
+                    result.gates().stream().filter(gate -> !gate.passed()).toList();
+            if (!failed.isEmpty()) {
+                refused.put(agent, failed);
+            } else if (result.state() != OperationState.SUCCEEDED) {
+                agent.showResult(result);
+                return Optional.empty();
+            } else if (result.skipped()) {
+                agent.showResult(result);
+                remaining.remove(agent);
+                done.add(agent);
+            } else {
+                passed.add(result);
+            }
+        }
+        if (!refused.isEmpty()) {
+            console.showRefusal(refused);
+            return Optional.empty();
+        }
+        return Optional.of(passed);
+    }
+
+    /**
+     * Puts a member that is under maintenance first. An earlier run may have left it so, and then the others would wait for
+     * it forever, while its own agent says what to do.
+     */
+    private List<Agent> orderOfChecks() throws CommandException {
+        Optional<String> member =
+                remaining.get(0).lock().map(LockView::disruption).map(DisruptionView::memberId);
+        return order().stream()
+                .sorted(Comparator.comparing(agent ->
+                        member.filter(id -> id.equals(agent.node().memberId())).isEmpty()))
+                .toList();
+    }
+
+    /** Goes through the remaining hosts. */
     public ExitCode run() throws CommandException, IOException, InterruptedException {
         while (!remaining.isEmpty()) {
             // The leader may have changed.

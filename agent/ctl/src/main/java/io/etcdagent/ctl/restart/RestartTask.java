@@ -1,10 +1,12 @@
 package io.etcdagent.ctl.restart;
 
+import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import java.util.List;
 import java.util.Objects;
+import java.util.UUID;
 
 /**
  * What the operator has asked for on each host.
@@ -13,6 +15,25 @@ import java.util.Objects;
  * @param command empty if there is only a reboot
  */
 public record RestartTask(OperationRequest options, List<String> command, boolean reboot) {
+
+    /** Returns a task that has a request ID. Throws if its options contradict each other. */
+    public static RestartTask of(OperationRequest options, List<String> command, boolean reboot)
+            throws CommandException {
+        if (options.ifRequired() && !reboot) {
+            throw CommandException.usage("With a command, --if-required applies to the reboot, and so needs --reboot.");
+        }
+        return new RestartTask(
+                options.requestId() == null
+                        ? options.withRequestId(UUID.randomUUID().toString())
+                        : options,
+                command,
+                reboot);
+    }
+
+    /** Returns the task as a capitalized verb or noun, such as "Reboot". */
+    public String name() {
+        return dryRun().kind().displayName();
+    }
 
     /** Returns the dry run that checks the whole task. Whether a reboot is required is known only after the command. */
     public OperationRequest dryRun() {

@@ -50,11 +50,9 @@ public final class Text {
         }
     }
 
-    /** Returns the question before the hosts of these members are rebooted, in this order. */
-    public static String rebootQuestion(List<String> members, boolean ifRequired) {
-        String hosts = members.size() == 1
-                ? "the host of " + members.get(0)
-                : "the hosts of " + String.join(", ", members) + ", one at a time";
-        return "Reboot " + hosts + (ifRequired ? ", if required?" : "?");
+    /** Returns a question such as "Restart e2, e3, one at a time?", with the members in their order. */
+    public static String question(String verb, List<String> members, boolean ifRequired) {
+        return verb + " " + String.join(", ", members) + (members.size() > 1 ? ", one at a time" : "")
+                + (ifRequired ? ", if required?" : "?");
     }
 }

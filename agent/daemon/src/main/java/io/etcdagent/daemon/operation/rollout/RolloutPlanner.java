@@ -191,6 +191,11 @@ public final class RolloutPlanner {
                 + (kind == RolloutKind.DEFRAGMENT
                         ? "etcd does not defragment learners."
                         : "it has no running agent.")));
+        allMembers(cluster).stream()
+                .filter(member -> !leftOut.contains(member))
+                .filter(member -> members.stream()
+                        .noneMatch(planned -> planned.id().equals(member.id().hex())))
+                .forEach(member -> notes.add(cluster.name(member) + " is left out."));
         UpgradeView upgrade = null;
         EtcdVersion target = targetVersion(request).orElse(null);
         if (target != null) {
