@@ -118,20 +118,12 @@ public sealed interface Action {
             return new StartRollout(RolloutRequest.of(kind));
         }
 
-        public static StartRollout upgrade(String version, String hook, boolean dryRun) {
-            return new StartRollout(RolloutRequest.of(RolloutKind.UPGRADE)
-                    .withTargetVersion(version)
-                    .withHook(hook)
-                    .withDryRun(dryRun));
-        }
-
         @Override
         public List<String> arguments() {
             List<String> words = new ArrayList<>(
                     switch (Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART)) {
                         case RESTART -> List.of("rolling-restart");
                         case DEFRAGMENT -> List.of("defragment", "--cluster");
-                        case UPGRADE -> List.of("upgrade", Objects.requireNonNull(request.targetVersion()));
                     });
             String hook = request.hook();
             if (hook != null) {

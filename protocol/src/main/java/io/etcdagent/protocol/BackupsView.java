@@ -38,7 +38,12 @@ public record BackupsView(
      * A requested backup or verification.
      *
      * @param state running, succeeded or failed
+     * @param file the name of the backup, once it has been created and verified
      */
     @Json
-    public record BackupTask(String id, OperationState state, String message) {}
+    public record BackupTask(
+            String id,
+            OperationState state,
+            String message,
+            @Nullable String file) {}
 }

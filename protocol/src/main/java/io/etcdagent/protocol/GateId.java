@@ -127,7 +127,7 @@ public enum GateId implements WireEnum {
 
     // Before an upgrade
     UPGRADE_PATH,
-    ALL_HOSTS_CHECKED,
+    UPGRADE_CHECKED,
     SETTINGS_SUPPORTED,
     NO_V2_DATA,
     STORED_MEMBERS;

@@ -33,11 +33,7 @@ import java.util.Set;
 public enum OperationKind implements WireEnum {
 
     /** Stops etcd, starts it and waits until it has caught up. */
-    RESTART(
-            "Restart",
-            Set.of(STOPS_ETCD, BEGINS_RESTART),
-            Set.of(),
-            Set.of(HOOK, TARGET_VERSION, IF_REQUIRED, ALLOW_OUTAGE)),
+    RESTART("Restart", Set.of(STOPS_ETCD, BEGINS_RESTART), Set.of(), Set.of(HOOK, IF_REQUIRED, ALLOW_OUTAGE)),
 
     /** Stops etcd and keeps it down, retaining the disruption record until the next start. */
     STOP("Stop", Set.of(STOPS_ETCD, AWAITS_START), Set.of(), Set.of(ALLOW_OUTAGE)),
@@ -49,6 +45,15 @@ public enum OperationKind implements WireEnum {
             Set.of(),
             Set.of(PROGRAM, ALLOW_OUTAGE)),
 
+    /**
+     * Like {@link #STOP_FOR_COMMAND}, for a command that installs another version of etcd. Has further gates, is skipped if
+     * that version runs already, and makes the start fail unless it runs afterward.
+     */
+    STOP_FOR_UPGRADE(
+            "Upgrade",
+            Set.of(STOPS_ETCD, AWAITS_START, ENDS_WITH_BOOT, BEGINS_RESTART),
+            Set.of(TARGET_VERSION),
+            Set.of()),
     /**
      * Stops etcd so that the caller can reboot the host, and retains the record until the member is healthy after the
      * boot. Can follow a {@link #STOP_FOR_COMMAND} with the same request ID.
@@ -223,7 +228,7 @@ public enum OperationKind implements WireEnum {
     /** Returns the kind that the other agents see in etcd. Those of version 0.4.0 reject a kind that they lack. */
     public OperationKind recordedAs() {
         return switch (this) {
-            case STOP_FOR_COMMAND -> STOP;
+            case STOP_FOR_COMMAND, STOP_FOR_UPGRADE -> STOP;
             case STOP_FOR_REBOOT -> REBOOT_LOCK;
             default -> this;
         };

@@ -25,7 +25,7 @@ import org.jspecify.annotations.Nullable;
  * @param member the name or hexadecimal ID of the member to remove, or, for a join, to replace. For a stop, the name of
  *     the member on whose host the rebuild runs
  * @param endpoint the client URL of a voter of the cluster to join
- * @param targetVersion the etcd version to install, which is passed to the hook as its argument
+ * @param targetVersion the etcd release that the caller is going to install, such as {@code 3.6.17}
  * @param acceptLoss the names of the members whose data the operator gives up. See {@link GateView#loss}
  * @param prepared whether to use what {@link OperationKind#PREPARE_REBUILD} has staged. Refused if the host was released
  *     or its agent has restarted since
@@ -102,6 +102,7 @@ public record OperationRequest(
         return switch (kind) {
             case RESTART -> hook;
             case STOP_FOR_COMMAND -> program;
+            case STOP_FOR_UPGRADE -> targetVersion;
             case JOIN, REMOVE -> member;
             default -> backup;
         };

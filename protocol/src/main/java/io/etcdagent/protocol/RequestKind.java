@@ -14,6 +14,7 @@ public enum RequestKind implements WireEnum {
     GUARDED_REBOOT("guarded reboot", ""),
     RESTART("restart", "with"),
     REBOOT("reboot", "after"),
+    UPGRADE("upgrade", "to"),
     DEFRAGMENT("defragmentation", ""),
     CLEAR_ALARM("NOSPACE cleanup", ""),
     LEAVE("leave", ""),
@@ -24,8 +25,7 @@ public enum RequestKind implements WireEnum {
     RESTORE("restore", "of"),
     ROLLING_RESTART("rolling restart", "with"),
     ROLLING_REBOOT("rolling reboot", ""),
-    ROLLING_DEFRAGMENT("rolling defragmentation", ""),
-    UPGRADE("upgrade", "to");
+    ROLLING_DEFRAGMENT("rolling defragmentation", "");
 
     private final String noun;
     private final String preposition;

@@ -6,27 +6,24 @@ public enum RolloutKind implements WireEnum {
     RESTART,
 
     /** See {@link OperationKind#DEFRAGMENT}. */
-    DEFRAGMENT,
-    /** A restart whose hook installs another version of etcd, with checks before and after. */
-    UPGRADE;
+    DEFRAGMENT;
 
     /** Returns the capitalized name for use in messages. */
     public String displayName() {
         return switch (this) {
             case RESTART -> "Rolling restart";
             case DEFRAGMENT -> "Rolling defragmentation";
-            case UPGRADE -> "Upgrade";
         };
     }
 
     /** Returns the status label for a member that is in progress, such as "restarting". */
     public String presentParticiple() {
-        return this == UPGRADE ? "upgrading" : wireName() + "ing";
+        return wireName() + "ing";
     }
 
     /** Returns the status label for a member whose operation succeeded, such as "restarted". */
     public String pastParticiple() {
-        return this == UPGRADE ? "upgraded" : wireName() + "ed";
+        return wireName() + "ed";
     }
 
     /** Returns the operation that runs on each member. */

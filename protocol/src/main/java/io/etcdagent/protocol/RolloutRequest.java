@@ -11,7 +11,6 @@ import org.jspecify.annotations.Nullable;
  * @param kind the operation to run on each member. Defaults to a restart
  * @param members the member names or hexadecimal IDs. Defaults to all voters and, except for a defragmentation, the
  *     learners that have a running agent
- * @param targetVersion the etcd release that an upgrade installs, such as {@code 3.6.17}
  * @param dryRun whether to plan the rollout and check the gates without starting it
  * @param window the maintenance window, such as {@code Sat 02:00-05:00}. No member is stopped outside the window
  * @param overrides the soft gates to override on every member. Only {@code preflight} is allowed
@@ -26,7 +25,7 @@ public record RolloutRequest(
         boolean ifRequired,
         @Nullable Double settleSeconds,
         @Nullable List<String> members,
-        @Nullable String targetVersion,
+
         boolean dryRun,
         @Nullable String window,
         @Nullable List<String> overrides)

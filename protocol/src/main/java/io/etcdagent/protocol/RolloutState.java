@@ -14,7 +14,7 @@ public enum RolloutState implements WireEnum {
     /** The operation succeeded or was skipped on every member. */
     SUCCEEDED,
 
-    /** The rollout cannot be completed, as when an upgrade does not raise the cluster version. */
+    /** The rollout cannot be completed, and there is nothing to resume. */
     FAILED,
 
     /** Aborted on request. */

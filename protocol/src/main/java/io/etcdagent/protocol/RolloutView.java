@@ -3,7 +3,6 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.soabase.recordbuilder.core.RecordBuilder;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import org.jspecify.annotations.Nullable;
@@ -13,7 +12,6 @@ import org.jspecify.annotations.Nullable;
  * RolloutRequest} for the options.
  *
  * @param failureBudget always 0. Kept because 0.4.0 stores and signs it, and an unknown field invalidates a rollout
- * @param upgrade the details of an upgrade, or null for any other kind
  * @param pause the details of the pause, or null unless the rollout is paused
  * @param notes notes on the upgrade, the maintenance window and membership changes since the start
  * @param gates for a dry run, the current result of every gate
@@ -42,7 +40,7 @@ public record RolloutView(
         boolean ifRequired,
         long settleMillis,
         int failureBudget,
-        @Nullable UpgradeView upgrade,
+
         @Nullable String window,
         @Nullable List<String> overrides,
         @Nullable RolloutPause pause,
@@ -73,51 +71,6 @@ public record RolloutView(
     public List<RolloutMemberView> membersInState(RolloutMemberState memberState) {
         return members.stream().filter(member -> member.state() == memberState).toList();
     }
-
-    /**
-     * Returns whether upgrading this member raises the cluster version, after which no member can return to the
-     * previous minor version. This applies to the last member that has yet to be upgraded.
-     */
-    public boolean isPointOfNoReturn(RolloutMemberView member) {
-        List<RolloutMemberView> remaining = members.stream()
-                .filter(candidate -> !candidate.state().isDone())
-                .sorted(Comparator.comparing(candidate -> candidate.state() == RolloutMemberState.PENDING))
-                .toList();
-        return upgrade != null
-                && upgrade.changesMinorVersion()
-                && !remaining.isEmpty()
-                && remaining.get(remaining.size() - 1).equals(member);
-    }
-
-    /**
-     * The details of an upgrade. Versions have the form {@code 3.6.17}.
-     *
-     * @param previousVersion the oldest version that a member ran when the upgrade started
-     * @param backup the backup taken before the next member is stopped, or null if the backup has not started
-     */
-    @Json
-    public record UpgradeView(
-            String targetVersion,
-            String previousVersion,
-            @Nullable UpgradeBackup backup) {
-
-        public boolean changesMinorVersion() {
-            return !previousVersion.startsWith(targetVersion.substring(0, targetVersion.lastIndexOf('.') + 1));
-        }
-
-        public UpgradeView withBackup(@Nullable UpgradeBackup newBackup) {
-            return new UpgradeView(targetVersion, previousVersion, newBackup);
-        }
-    }
-
-    /**
-     * The backup that an upgrade creates before it stops a member.
-     *
-     * @param memberName the member whose host stores the file
-     * @param file the path of the verified backup, or null while it is being created
-     */
-    @Json
-    public record UpgradeBackup(String memberName, @Nullable String file) {}
 
     /**
      * The progress of one member in a rollout.
@@ -218,7 +171,6 @@ public record RolloutView(
                     view.ifRequired(),
                     view.settleMillis(),
                     /* failureBudget= */ 0,
-                    view.upgrade(),
                     view.window(),
                     view.overrides(),
                     view.pause(),

@@ -116,7 +116,6 @@ import io.etcdagent.daemon.operation.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.operation.rollout.RolloutHistory;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
-import io.etcdagent.daemon.operation.rollout.UpgradeSteps;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.AgentView;
@@ -543,6 +542,7 @@ public final class Agent implements AutoCloseable {
                         config.verifyTimeout(),
                         time),
                 new GateCheck(localEtcd, observer, diagnoses, coordination),
+                new UpgradeCheck(this::readNextStart, () -> settings().map(LocalMember::settings), time),
                 new HookRunner(host.hooks(), config.hookTimeout()));
     }
 
@@ -588,7 +588,6 @@ public final class Agent implements AutoCloseable {
                         time),
                 new PreflightSurvey(
                         cluster.sharedState(), keys, CALL_TIMEOUT, registry, preflightMonitor, host.hooks(), time),
-                new UpgradeSteps(services.localEtcd(), services.observer(), upgradeCheck, backups, time),
                 platform.rolloutGateTimeout());
     }
 

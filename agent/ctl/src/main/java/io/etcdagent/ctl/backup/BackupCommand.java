@@ -1,6 +1,7 @@
 package io.etcdagent.ctl.backup;
 
 import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.ctl.core.BackupTasks;
 import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -12,10 +13,8 @@ import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.Action.Call;
-import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
@@ -33,7 +32,6 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -49,8 +47,6 @@ import picocli.CommandLine.Mixin;
         },
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
 public class BackupCommand implements Subcommand {
-
-    private static final long POLL_INTERVAL_MILLIS = 100;
     private static final NextStep SAVE_SNAPSHOT =
             NextStep.here("If etcd runs, save its data to a file instead", Call.of(Call.Kind.SNAPSHOT, "member.db"));
     private static final NextStep CREATE_BACKUP = NextStep.here("To create a new backup", Call.of(Call.Kind.BACK_UP));
@@ -178,24 +174,10 @@ public class BackupCommand implements Subcommand {
         }
     }
 
-    /** Starts a backup task and waits until it finishes, which can take minutes for a large database. */
     private static ExitCode runTask(EtcdAgentCtl ctl, AgentHost host, BackupRequest request)
             throws AgentException, CommandException, InterruptedException {
         RemoteSteps steps = ctl.steps(host);
-        BackupTask initialTask = requireTask(ctl.request(host, agent -> agent.startBackup(request)), steps);
-        BackupTask task = initialTask;
-        try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
-            while (task.state() == OperationState.RUNNING) {
-                progress.update(task::message);
-                // Each request to a remote agent is a handshake or a login.
-                TimeUnit.MILLISECONDS.sleep(
-                        POLL_INTERVAL_MILLIS * (host.address().isPresent() ? 10 : 1));
-                task = requireTask(host.client().backups(), steps);
-                if (!task.id().equals(initialTask.id())) {
-                    throw agentRestarted(steps);
-                }
-            }
-        }
+        BackupTask task = BackupTasks.run(ctl, host, request);
         boolean succeeded = task.state() == OperationState.SUCCEEDED;
         String outcome = (request.verify() ? "Verification " : "Backup ")
                 + task.state().wireName()
@@ -205,20 +187,5 @@ public class BackupCommand implements Subcommand {
                 .withNext(succeeded ? List.of() : List.of(request.verify() ? CREATE_BACKUP : SAVE_SNAPSHOT));
         ctl.print(host, task, result -> NoticeLayout.format(steps.apply(notice), succeeded ? Color.GREEN : Color.RED));
         return succeeded ? ExitCode.OK : ExitCode.FAILED;
-    }
-
-    private static BackupTask requireTask(BackupsView view, RemoteSteps steps) throws CommandException {
-        BackupTask task = view.task();
-        if (task == null) {
-            throw agentRestarted(steps);
-        }
-        return task;
-    }
-
-    private static CommandException agentRestarted(RemoteSteps steps) {
-        return new CommandException(
-                ExitCode.FAILED,
-                steps.apply(Notice.of("Result unknown: the agent was restarted.")
-                        .withNext(NextStep.here("To list the backups", Show.BACKUPS))));
     }
 }

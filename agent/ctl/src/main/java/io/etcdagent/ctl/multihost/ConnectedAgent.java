@@ -1,6 +1,7 @@
 package io.etcdagent.ctl.multihost;
 
 import io.etcdagent.ctl.core.AgentHost;
+import io.etcdagent.ctl.core.BackupTasks;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.EventFollower;
@@ -12,6 +13,8 @@ import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.restart.Agent;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.LockView;
@@ -121,6 +124,27 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
             host.client().cancelOperation(stop.id());
         } catch (AgentException ignored) {
             // It is too late, so the stop is followed by the start.
+        }
+    }
+
+    @Override
+    public String backUp() throws CommandException, InterruptedException {
+        // Nothing is stopped yet, so a signal need not wait for a large database.
+        interruption.setDelaysExit(false);
+        try {
+            BackupTask task = BackupTasks.run(ctl, host, new BackupRequest(/* verify= */ false));
+            String file = task.file();
+            if (file == null) {
+                throw new CommandException(
+                        ExitCode.FAILED,
+                        Notice.of("Nothing was stopped, because the backup on " + node.memberName() + " has failed.")
+                                .withDetail(task.message()));
+            }
+            return file;
+        } catch (AgentException e) {
+            throw new CommandException.AgentFailed(host, e);
+        } finally {
+            interruption.setDelaysExit(true);
         }
     }
 

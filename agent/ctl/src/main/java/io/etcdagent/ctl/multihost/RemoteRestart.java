@@ -72,7 +72,9 @@ final class RemoteRestart implements ClusterRestart.Login {
     }
 
     NextStep stepToContinue(List<Agent> remaining) {
-        List<AgentHost> hosts = remaining.stream().map(ConnectedAgent::hostOf).toList();
+        // An upgrade skips the members that are done by itself.
+        List<AgentHost> hosts = (task.isUpgrade() ? agents : remaining)
+                .stream().map(ConnectedAgent::hostOf).toList();
         if (input != null && !input.isEmpty()) {
             // A pasted command would run without its input.
             return NextStep.manual("Once all are healthy, repeat the command with its input and --host "
@@ -125,7 +127,9 @@ final class RemoteRestart implements ClusterRestart.Login {
                 .limit(1)
                 .map(line -> line.replace(Failure.PREFIX, ""))
                 .toList());
-        if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
+        if (task.isUpgrade() && agent.node().agentVersion().startsWith("0.5.")) {
+            refusal = refusal.withDetail("An upgrade needs etcd-agent 0.6.0 or later on every host.");
+        } else if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
             refusal = refusal.withDetail("Log in as root, or as a user who may run 'sudo etcd-agentctl restart'.");
         }
         throw CommandException.refused(refusal, List.of());
@@ -182,6 +186,9 @@ final class RemoteRestart implements ClusterRestart.Login {
                 || agents.stream()
                         .noneMatch(agent -> agent.node().agentVersion().startsWith("0.4."))) {
             arguments.add("--request-id=" + restart.requestId());
+        }
+        if (task.isUpgrade()) {
+            arguments.add("--target-version=" + restart.targetVersion());
         }
         if (restart.ifRequired()) {
             arguments.add("--if-required");

@@ -11,10 +11,12 @@ import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.restart.Agent;
 import io.etcdagent.ctl.restart.ClusterRestart;
+import io.etcdagent.ctl.restart.ClusterUpgrade;
 import io.etcdagent.ctl.restart.Console;
 import io.etcdagent.ctl.restart.MemberRestart;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.Action.Operate;
@@ -101,6 +103,7 @@ public final class RestartScreen implements Console {
         requireSshHosts();
         boolean asks = needsPrompt(confirmed);
         Survey survey = Survey.ofOneCluster(ctl.hosts());
+        requireAllOutdated(survey);
         List<ConnectedAgent> agents = connect(survey);
         RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
         showProgress("Checking " + Place.joinWords(names(agents)) + ".");
@@ -113,6 +116,9 @@ public final class RestartScreen implements Console {
         survey.findUnlisted()
                 .forEach(member -> showProgress(
                         NextStep.sanitizeName(member.name()) + " is left out, because --host does not list it."));
+        ClusterUpgrade.findPrecautions(checks.get()).stream()
+                .flatMap(text -> Paragraph.wrap(text, "", ctl.columns()).stream())
+                .forEach(this::showProgress);
         List<Agent> order = restart.order();
         if (task.options().dryRun()) {
             return showPlan(order, checks.get());
@@ -124,10 +130,22 @@ public final class RestartScreen implements Console {
             showProgress("This host goes last, because its reboot ends this command.");
         }
         try {
-            return restart.run();
+            return task.isUpgrade() ? new ClusterUpgrade(task, restart, this).run() : restart.run();
         } finally {
             summarize(restart, remote);
             collectResults(agents);
+        }
+    }
+
+    /** Refuses an upgrade that would leave the cluster with several versions. */
+    private void requireAllOutdated(Survey survey) throws CommandException {
+        List<String> unlisted = task.isUpgrade() ? ClusterUpgrade.findOutdated(task, survey.findUnlisted()) : List.of();
+        if (!unlisted.isEmpty()) {
+            throw CommandException.refused(
+                    Notice.of("Upgrade refused. Nothing was stopped.")
+                            .withNext(NextStep.manual("Add " + Place.joinNames(unlisted)
+                                    + " to --host, because an upgrade is for all members")),
+                    List.of());
         }
     }
 

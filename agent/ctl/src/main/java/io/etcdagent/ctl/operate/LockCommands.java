@@ -183,7 +183,7 @@ public final class LockCommands {
      */
     public static List<String> formatDisruption(DisruptionView disruption) {
         String state = switch (disruption.kind()) {
-            case STOP, STOP_FOR_COMMAND, GUARD -> "is under maintenance";
+            case STOP, STOP_FOR_COMMAND, STOP_FOR_UPGRADE, GUARD -> "is under maintenance";
             case RESTART -> "is being restarted";
             case START -> "is being started";
             case REBOOT_LOCK, STOP_FOR_REBOOT -> "holds the reboot lock";

@@ -117,6 +117,10 @@ public final class OperationCommands {
         @Option(names = "--request-id", hidden = true)
         private @Nullable String requestId;
 
+        /** Set by that client for this host's part of an upgrade. */
+        @Option(names = "--target-version", hidden = true)
+        private @Nullable String targetVersion;
+
         @Mixin
         private final RequestOptions.RestartOptions options = new RequestOptions.RestartOptions();
 
@@ -140,8 +144,12 @@ public final class OperationCommands {
                         : new OperationRunner(ctl).run(request);
             }
             ctl.agentOptions.requireExplicitHosts();
-            RestartScreen screen =
-                    new RestartScreen(ctl, RestartTask.of(request.withRequestId(requestId), words, options.isReboot()));
+            RestartScreen screen = new RestartScreen(
+                    ctl,
+                    RestartTask.of(
+                            request.withRequestId(requestId).withTargetVersion(targetVersion),
+                            words,
+                            options.isReboot()));
             return hasList ? screen.runOnList(yes.isSet()) : screen.runOnMember(yes.isSet());
         }
     }

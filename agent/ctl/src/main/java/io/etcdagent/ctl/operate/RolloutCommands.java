@@ -50,7 +50,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The commands for rollouts, in which the agents restart, upgrade or defragment the members one at a time. */
+/** The commands that go through the members one at a time. The agents do that as a rollout, unless a command or a reboot needs a login. */
 public final class RolloutCommands {
 
     private static final int MAX_OUTPUT_LINES = 10;
@@ -131,28 +131,26 @@ public final class RolloutCommands {
             name = "upgrade",
             description = {
                 "Upgrade etcd on all members, one at a time",
-                "Runs the preflight checks on every host and creates a backup before the upgrade starts. Members that"
-                        + " already run VERSION are skipped. A failure pauses the upgrade. Until the last member is"
-                        + " upgraded, you can roll back by running this command with the previous version. Requires"
-                        + " /etc/etcd-agent/cluster.key on every host.",
+                "Checks every ssh:// host in --host for settings and data that VERSION would reject, and creates a backup."
+                        + " Then, on each host, stops the member, runs COMMAND, starts the member, and verifies its version.",
+                "Members that already run VERSION are skipped, so repeat the command to continue after a failure. Until the last"
+                        + " member is upgraded, an upgrade to the previous version reverts it.",
                 "Gates that can be overridden: preflight."
             },
             footer = {
-                "  etcd-agentctl upgrade 3.6.17 --hook install-etcd-archive --dry-run",
-                "  etcd-agentctl upgrade 3.5.16 --hook install-etcd-package"
+                "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 upgrade 3.6.17 -- ./install",
+                "  etcd-agentctl --host HOSTS upgrade 3.6.17 --dry-run -- install-etcd 3.6.17"
             })
-    public static final class UpgradeCommand implements ClusterCommand {
-
-        @Parameters(paramLabel = "VERSION", description = "The etcd release to run, such as 3.6.17")
+    public static final class UpgradeCommand implements Subcommand {
+        @Parameters(index = "0", paramLabel = "VERSION", description = "The etcd release to run, such as 3.6.17")
         private String version = "";
 
-        @Option(
-                names = "--hook",
-                paramLabel = "NAME",
-                required = true,
-                description =
-                        "The hook that installs etcd. It runs as root while etcd is stopped, with VERSION as its argument")
-        private String hook = "";
+        @Parameters(
+                index = "1..*",
+                paramLabel = "-- COMMAND",
+                hideParamSyntax = true,
+                description = "The command that installs VERSION, while etcd is stopped")
+        private List<String> command = new ArrayList<>();
 
         @Mixin
         private final StartOptions options = new StartOptions();
@@ -160,10 +158,16 @@ public final class RolloutCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            RolloutRequest request = toRollout(RolloutKind.UPGRADE, options.toRequest())
-                    .withHook(hook)
-                    .withTargetVersion(version.replaceFirst("^v", ""));
-            return start(ctl, request, options.isConfirmed(), /* detach= */ false);
+            if (!version.matches("v?[0-9]+[.][0-9]+[.][0-9]+")) {
+                throw usage("VERSION must be a release, such as 3.6.17, but was '" + version + "'.");
+            }
+            if (command.isEmpty() || !command.equals(ctl.trailingArguments())) {
+                throw usage("An upgrade needs the command that installs etcd on a host, as in: upgrade " + version
+                        + " -- COMMAND");
+            }
+            OperationRequest request = options.toRequest().withTargetVersion(version.replaceFirst("^v", ""));
+            return new RestartScreen(ctl, RestartTask.of(request, command, /* reboot= */ false))
+                    .runOnList(options.isConfirmed());
         }
     }
 
@@ -201,7 +205,7 @@ public final class RolloutCommands {
             synopsisSubcommandLabel = "[status|watch|pause|resume|abort]",
             description = {
                 "Watch or control a cluster-wide operation",
-                "A rollout is a rolling restart, an upgrade or a defragmentation of all members. These commands work on any node."
+                "A rollout is a plain rolling restart, or a defragmentation of several members. These commands work on any node."
             },
             footer = {"  etcd-agentctl rollout", "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'"})
     public static class RolloutCommand implements ClusterCommand {
@@ -259,10 +263,7 @@ public final class RolloutCommands {
             AgentClient agent = ctl.agent();
             String rolloutId = agent.rollout().id();
             RolloutView changed = change(agent, new RolloutChangeRequest(rolloutId, reason.text()));
-            // The step that rolls back an upgrade begins with the abort, which must not suggest going on with it.
-            return changed.state() == RolloutState.ABORTED && changed.upgrade() != null
-                    ? ctl.print(changed, RolloutFormatter::formatSummary)
-                    : show(ctl, changed);
+            return show(ctl, changed);
         }
 
         abstract RolloutView change(AgentClient agent, RolloutChangeRequest request) throws AgentException;

@@ -11,7 +11,6 @@ import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Show;
-import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateView;
@@ -20,15 +19,12 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
-import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
-import io.etcdagent.protocol.RolloutView.UpgradeBackup;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.math.BigDecimal;
 import java.time.Instant;
 import java.time.format.DateTimeParseException;
@@ -50,7 +46,7 @@ public final class RolloutFormatter {
         if (rollout.state() != RolloutState.PLANNED) {
             lines.add("  " + formatRequest(rollout));
         }
-        lines.addAll(formatUpgrade(rollout));
+
         lines.addAll(formatMembers(rollout, now, /* brief= */ false));
         List<String> gates = withGateStatus
                 ? NoticeLayout.formatAllGates(NoticeLayout.selectNotable(rollout.gates()))
@@ -107,7 +103,7 @@ public final class RolloutFormatter {
      */
     static List<String> formatFrame(RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(formatTitle(rollout)) : formatSummary(rollout));
-        lines.addAll(formatUpgrade(rollout));
+
         lines.addAll(formatMembers(rollout, now, /* brief= */ true));
         return lines;
     }
@@ -125,8 +121,6 @@ public final class RolloutFormatter {
         } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
             lines.addAll(formatSummary(rollout));
         }
-        List<String> shown = previous == null ? List.of() : formatUpgrade(previous);
-        formatUpgrade(rollout).stream().filter(line -> !shown.contains(line)).forEach(lines::add);
         for (RolloutMemberView member : rollout.members()) {
             MemberProgress previousProgress = Stream.ofNullable(previous)
                     .flatMap(candidate -> candidate.members().stream())
@@ -173,40 +167,7 @@ public final class RolloutFormatter {
         boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
         return "  " + formatSymbol(member.state()) + ' ' + formatShortName(rollout, member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
-                + (running ? formatPointOfNoReturn(rollout, member) : "")
                 + (showDetail ? prefixed(": ", formatDetail(rollout, member)) : "");
-    }
-
-    private static String formatPointOfNoReturn(RolloutView rollout, RolloutMemberView member) {
-        return rollout.isPointOfNoReturn(member) ? " [point of no return]" : "";
-    }
-
-    /** Formats the version, the notes and the backup of an upgrade. Returns no lines for any other rollout. */
-    private static List<String> formatUpgrade(RolloutView rollout) {
-        UpgradeView upgrade = rollout.upgrade();
-        if (upgrade == null) {
-            return List.of();
-        }
-        List<String> lines = new ArrayList<>();
-        lines.add("Target version: " + upgrade.targetVersion());
-        // Upgrade notes describe precautions, so print them before the progress.
-        if (rollout.state() != RolloutState.SUCCEEDED) {
-            lines.addAll(formatNotes(rollout));
-        }
-        UpgradeBackup backup = upgrade.backup();
-        if (backup != null) {
-            lines.add("Backup on " + NextStep.sanitizeName(backup.memberName()) + ": "
-                    + Objects.requireNonNullElse(
-                            backup.file(), rollout.state() == RolloutState.RUNNING ? "in progress" : "not finished"));
-        } else if (rollout.state() == RolloutState.PLANNED
-                && !rollout.membersInState(RolloutMemberState.PENDING).isEmpty()) {
-            lines.add("The first member creates a backup before it is stopped.");
-        }
-        return NoticeLayout.indent(lines);
-    }
-
-    private static List<String> formatNotes(RolloutView rollout) {
-        return rollout.notes().stream().map(note -> "Note: " + note).toList();
     }
 
     /** Returns the question that confirms a plan. */
@@ -290,7 +251,7 @@ public final class RolloutFormatter {
                     formatShortName(rollout, member),
                     color(member.state()).apply(status),
                     formatElapsed(member, now),
-                    (detail + formatPointOfNoReturn(rollout, member)).strip());
+                    detail.strip());
         }
         return NoticeLayout.indent(table.lines());
     }
@@ -335,9 +296,7 @@ public final class RolloutFormatter {
         if (notice != null) {
             steps.addAll(notice.next());
         }
-        if (rollout.upgrade() == null) {
-            lines.addAll(formatNotes(rollout));
-        }
+        rollout.notes().forEach(note -> lines.add("Note: " + note));
         if (rollout.kind() != RolloutKind.DEFRAGMENT) {
             // A successful restart has details only if something is left over, such as a service that has stopped.
             for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.SUCCEEDED)) {
@@ -390,16 +349,6 @@ public final class RolloutFormatter {
                                 Call.of(Call.Kind.RESUME_ROLLOUT)),
                         NextStep.here("To abort", Call.of(Call.Kind.ABORT_ROLLOUT)));
             case FAILED, ABORTED -> {
-                UpgradeView upgrade = rollout.upgrade();
-                if (upgrade != null) {
-                    yield List.of(NextStep.forUnit(
-                            Place.HERE,
-                            "To plan the upgrade of the remaining members",
-                            StartRollout.upgrade(
-                                    upgrade.targetVersion(),
-                                    Objects.requireNonNullElse(rollout.hook(), "HOOK"),
-                                    true)));
-                }
                 // Use IDs, because a name may contain any character, including a comma.
                 String remaining = Stream.concat(
                                 failed.stream(), rollout.membersInState(RolloutMemberState.PENDING).stream())

@@ -22,6 +22,7 @@ import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -114,7 +115,7 @@ public final class ClusterRestart {
                 agent.showResult(result);
                 return Optional.empty();
             } else if (result.skipped()) {
-                agent.showResult(result);
+                console.showProgress(Objects.requireNonNull(result.notice()).summary());
                 remaining.remove(agent);
                 done.add(agent);
             } else {
@@ -166,6 +167,10 @@ public final class ClusterRestart {
         if (check.state() != OperationState.SUCCEEDED || check.skipped()) {
             agent.showResult(check);
             return ExitCode.of(check.state());
+        }
+        if (remaining.size() == 1
+                && ClusterUpgrade.findPrecautions(List.of(check)).isPresent()) {
+            console.showProgress(agent.node().memberName() + " is the last member, and so the point of no return.");
         }
         ExitCode reported = login.restart(agent);
         // A reboot often ends the connection before the result has arrived.

@@ -48,9 +48,9 @@ public record MemberRestart(RestartTask task, Agent agent, Machine machine, Cons
 
     /** Returns {@link ExitCode#OK} if the member is healthy again, or the host is about to reboot. */
     public ExitCode run() throws CommandException, InterruptedException {
-        OperationKind first = task.command().isEmpty() ? OperationKind.STOP_FOR_REBOOT : OperationKind.STOP_FOR_COMMAND;
+
         OperationView stop = new Turn(console)
-                .take(agent, List.of(task.dryRun(), task.request(first)))
+                .take(agent, List.of(task.dryRun(), task.request(task.stopKind())))
                 .orElse(null);
         if (stop == null) {
             console.showProgress(name() + " was not stopped.");

@@ -37,15 +37,29 @@ public record RestartTask(OperationRequest options, List<String> command, boolea
 
     /** Returns the dry run that checks the whole task. Whether a reboot is required is known only after the command. */
     public OperationRequest dryRun() {
-        return request(reboot ? OperationKind.STOP_FOR_REBOOT : OperationKind.RESTART)
+        return request(reboot ? OperationKind.STOP_FOR_REBOOT : (isUpgrade() ? stopKind() : OperationKind.RESTART))
                 .withIfRequired(options.ifRequired() && command.isEmpty())
                 .withRequestId(null)
                 .withDryRun(true);
     }
 
+    /** Returns whether the command is to install the version in the options. */
+    public boolean isUpgrade() {
+        return options.targetVersion() != null;
+    }
+
+    /** Returns the operation with which the task begins on a host. */
+    OperationKind stopKind() {
+        if (command.isEmpty()) {
+            return OperationKind.STOP_FOR_REBOOT;
+        }
+        return isUpgrade() ? OperationKind.STOP_FOR_UPGRADE : OperationKind.STOP_FOR_COMMAND;
+    }
+
     OperationRequest request(OperationKind kind) {
         return options.derive(kind)
                 .withAllowOutage(options.allowOutage())
+                .withTargetVersion(kind == OperationKind.STOP_FOR_UPGRADE ? options.targetVersion() : null)
                 .withProgram(kind == OperationKind.STOP_FOR_COMMAND ? program() : null)
                 .withIfRequired(options.ifRequired() && kind == OperationKind.STOP_FOR_REBOOT);
     }

@@ -66,7 +66,9 @@ final class RequestParser {
                 FieldRules.isLine(operation.subject()) && FieldRules.isLine(operation.failure()),
                 "\"backup\", \"member\", \"program\" and \"failure\" must each be one line.");
         checkIfRequired(operation.ifRequired(), /* isRestart= */ true, operation.hook());
-        checkTargetVersion(operation.targetVersion(), operation.hook());
+        require(
+                FieldRules.isVersion(operation.targetVersion()),
+                "The target version must be a version number, such as 3.6.17.");
         checkSettleSeconds(operation.settleSeconds());
         // Whether the named gates can be overridden is checked later.
         checkOverrideReason(operation.overrides(), operation.reason());
@@ -111,16 +113,10 @@ final class RequestParser {
         require(
                 FieldRules.isRolloutOverrides(rollout.overrides())
                         && (rollout.overrides() == null || rollout.kind() != RolloutKind.DEFRAGMENT),
-                "A rollout can override only the gate preflight, and only for a restart or an upgrade.");
+                "A rollout can override only the gate preflight, and only for a restart.");
         require(
                 rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
                 "\"hook\" is only valid for restarts and upgrades.");
-        checkTargetVersion(rollout.targetVersion(), rollout.hook());
-        boolean isUpgrade = rollout.kind() == RolloutKind.UPGRADE;
-        require(
-                isUpgrade == (rollout.targetVersion() != null),
-                "\"targetVersion\" is required for an upgrade, and only valid for an upgrade.");
-        require(!isUpgrade || rollout.members() == null, "\"members\" is not valid for an upgrade.");
         List<String> members = rollout.members();
         require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
         return rollout;
@@ -210,13 +206,6 @@ final class RequestParser {
         require(
                 !ifRequired || (isRestart && hook == null),
                 "\"ifRequired\" is only valid for a restart without a hook.");
-    }
-
-    private static void checkTargetVersion(@Nullable String version, @Nullable String hook) throws ApiException {
-        require(FieldRules.isVersion(version), "The target version must be a version number, such as 3.6.17.");
-        require(
-                version == null || (hook != null && !OperationRequest.isRebootHook(hook)),
-                "\"targetVersion\" requires a \"hook\" that installs it.");
     }
 
     private static void checkSettleSeconds(@Nullable Double seconds) throws ApiException {

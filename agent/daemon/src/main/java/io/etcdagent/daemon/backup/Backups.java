@@ -179,8 +179,6 @@ public final class Backups implements AutoCloseable {
 
     private volatile boolean verifyRequested;
 
-    private volatile @Nullable Path lastRequestedFile;
-
     // Used only by the loop thread.
     private Deadline nextAttempt;
     private BackupSchedule schedule = BackupSchedule.INITIAL;
@@ -596,15 +594,11 @@ public final class Backups implements AutoCloseable {
             task = new BackupTask(
                     time.now().toString(),
                     OperationState.RUNNING,
-                    verifyRequested ? "Verifying the backups." : "Creating a backup.");
+                    verifyRequested ? "Verifying the backups." : "Creating a backup.",
+                    /* file= */ null);
             loop.wake();
         }
         return view();
-    }
-
-    /** Returns the file of the latest on-demand backup that has succeeded since the agent started. */
-    public Optional<Path> lastRequestedFile() {
-        return Optional.ofNullable(lastRequestedFile);
     }
 
     private Optional<BackupTask> runningTask() {
@@ -618,27 +612,36 @@ public final class Backups implements AutoCloseable {
         }
         OperationState state = OperationState.FAILED;
         String message = "Internal error. See the agent's log.";
+        String file = null;
         try {
-            message = verifyRequested ? verifyAll() : backUpNow();
+            if (verifyRequested) {
+                message = verifyAll();
+            } else {
+                Optional<Member> substitute = findSubstitute(cluster.get());
+                Backup backup = backUpNow(substitute);
+                message = describe(backup, substitute);
+                file = String.valueOf(backup.file().getFileName());
+            }
             state = OperationState.SUCCEEDED;
         } catch (SnapshotException e) {
             message = e.getMessage();
         } finally {
             // Scan first, because a client lists the files as soon as its request has finished.
             scanFiles();
-            task = new BackupTask(request.get().id(), state, message);
+            task = new BackupTask(request.get().id(), state, message, file);
         }
     }
 
     /** Creates an on-demand backup. This also works after a loss of quorum. */
-    private String backUpNow() throws SnapshotException {
+    private Backup backUpNow(Optional<Member> substitute) throws SnapshotException {
         Optional<String> reason = findBlocker();
         if (reason.isPresent()) {
             throw new SnapshotException(reason.get());
         }
-        Optional<Member> substitute = findSubstitute(cluster.get());
-        Backup backup = backUp(substitute, progress -> transfer = progress);
-        lastRequestedFile = backup.file();
+        return backUp(substitute, progress -> transfer = progress);
+    }
+
+    private String describe(Backup backup, Optional<Member> substitute) {
         String message = "Created and verified " + backup.file() + " (" + FileSize.format(backup.bytes())
                 + ", revision " + backup.revision() + ")."
                 + substitute
@@ -740,7 +743,7 @@ public final class Backups implements AutoCloseable {
         String message = progress.bytes() < progress.totalBytes()
                 ? "Received " + progress.describe() + "."
                 : "Verifying the new backup.";
-        return new BackupTask(current.id(), current.state(), message);
+        return new BackupTask(current.id(), current.state(), message, /* file= */ null);
     }
 
     /** Returns the problems with creating or copying backups on this node, or empty if there are none. */

@@ -31,8 +31,6 @@ import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.RolloutKind;
-import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
@@ -130,9 +128,6 @@ public record HealthReports(
         rollout.flatMap(PlannedWork::describePause).ifPresent(others::add);
         boolean suspectsChange = view.findings().stream().anyMatch(finding -> finding.symptom() == Symptom.CHANGED)
                 && recommend(observation, diagnosed).plan().suspectsChange();
-        boolean upgrading = rollout.filter(
-                        active -> active.kind() == RolloutKind.UPGRADE && active.state() == RolloutState.RUNNING)
-                .isPresent();
         Optional<Concern> maintenance =
                 PlannedWork.describe(cluster.sharedState().disruption(), rollout, view, staleAfter);
         Optional<Concern> missingVolume =
@@ -140,7 +135,7 @@ public record HealthReports(
         return Concerns.of(
                 observation,
                 verdicts.node(),
-                new Concerns.Inputs(maintenance, others, diagnosis, missingVolume, suspectsChange, upgrading));
+                new Concerns.Inputs(maintenance, others, diagnosis, missingVolume, suspectsChange));
     }
 
     private List<CheckView> checks(ClusterView view) {
@@ -182,7 +177,7 @@ public record HealthReports(
     /** Returns the steps of a concern that the planner does not attend to. */
     private List<NextStep> remedy(Concern concern, ClusterView view) {
         Optional<LocalMember> settings = agentProblems.identity().settings();
-        if (concern.id() == DiagnosisId.MIXED_VERSIONS && rollouts.active().isEmpty()) {
+        if (concern.id() == DiagnosisId.MIXED_VERSIONS) {
             return spelling.spell(FindingSteps.alignVersions(view, settings));
         }
         return concern.finding()

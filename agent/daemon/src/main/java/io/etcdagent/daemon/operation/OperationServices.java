@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
+import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.Keys;
@@ -22,4 +23,5 @@ public record OperationServices(
         Coordination coordination,
         MemberLifecycle lifecycle,
         GateCheck gates,
+        UpgradeCheck upgradeCheck,
         HookRunner hookRunner) {}

@@ -9,6 +9,7 @@ public final class Guides {
     public static final String KUBEADM = "/usr/share/doc/etcd-agent/kubeadm.md";
     public static final String KUBEADM_REPLACEMENT = "/usr/share/doc/etcd-agent/kubeadm-replace.md";
     public static final String KUBEADM_RESTORE = "/usr/share/doc/etcd-agent/kubeadm-restore.md";
+    public static final String UPGRADE = "/usr/share/doc/etcd-agent/upgrade.md";
 
     private Guides() {}
 }

@@ -65,7 +65,7 @@ public record KubeadmSpelling(String host) implements Spelling {
                 case RECOVER, JOIN, LEAVE -> Optional.of(Guides.KUBEADM_REPLACEMENT);
                 case REBUILD, RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
                     Optional.of(Guides.KUBEADM_RESTORE);
-                case START, STOP, STOP_FOR_COMMAND, STOP_FOR_REBOOT, RESTART, GUARD, REBOOT_LOCK ->
+                case START, STOP, STOP_FOR_COMMAND, STOP_FOR_UPGRADE, STOP_FOR_REBOOT, RESTART, GUARD, REBOOT_LOCK ->
                     operate.request().dryRun() || place.equals(Place.HOST_LIST)
                             ? Optional.of(Guides.KUBEADM)
                             : Optional.empty();

@@ -24,7 +24,6 @@ import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.SearchLog;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
-import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.ShellWords;
@@ -72,9 +71,8 @@ public final class FindingSteps {
                     .optional());
         }
         return cluster.statuses().map(MemberStatus::version).distinct().count() > 1
-                ? List.of(
-                        Step.here("To bring all members to one version", StartRollout.upgrade("VERSION", "HOOK", true))
-                                .optional())
+                ? List.of(Step.manual("To bring all members to one version, follow " + Guides.UPGRADE)
+                        .optional())
                 : List.of();
     }
 

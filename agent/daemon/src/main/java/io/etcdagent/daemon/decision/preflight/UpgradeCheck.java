@@ -73,6 +73,18 @@ public final class UpgradeCheck {
         return currentSettings.get().flatMap(DataCheck::storedClusterVersion);
     }
 
+    /** Says which program the unit runs, for a command that has installed etcd somewhere else. Empty if that is unknown. */
+    public Optional<String> describeProgram() {
+        try {
+            NextStart next = reader.read();
+            return next.sources().wrapper().orElse(next.command()).argv().stream()
+                    .findFirst()
+                    .map(program -> next.unit() + " starts " + program + ".");
+        } catch (UnitException e) {
+            return Optional.empty();
+        }
+    }
+
     /**
      * Returns a failed gate for each finding. May block for several seconds, because it reads the WAL.
      *
@@ -105,7 +117,7 @@ public final class UpgradeCheck {
     }
 
     private static GateView notChecked(String reason) {
-        return GateView.fail(GateId.ALL_HOSTS_CHECKED, "Cannot complete the check: " + reason + ".")
+        return GateView.fail(GateId.UPGRADE_CHECKED, "Cannot complete the check: " + reason + ".")
                 .withRemedy("Retry.")
                 .withNext(List.of(NextStep.here("If the error persists", ControlAgent.CHECK_CONFIG)));
     }

@@ -52,15 +52,13 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
      * @param diagnosis why the local member is unhealthy, and what follows from that
      * @param missingVolume that the local member runs although the volume with its data is not mounted
      * @param suspectsChange whether the next step is about a change since a member last worked
-     * @param upgrading whether an upgrade is running, during which mixed versions are expected
      */
     public record Inputs(
             Optional<Concern> maintenance,
             List<Concern> fromChecks,
             List<Concern> diagnosis,
             Optional<Concern> missingVolume,
-            boolean suspectsChange,
-            boolean upgrading) {
+            boolean suspectsChange) {
 
         boolean isDiagnosed() {
             return !diagnosis.isEmpty();

@@ -262,7 +262,8 @@ final class ProbeConcerns {
 
     private void addVersions(List<Concern> concerns) {
         Map<String, String> versions = groupMembersBy(view, MemberStatus::version);
-        if (versions.size() > 1 && !inputs.upgrading()) {
+        // During an upgrade, the versions differ on purpose.
+        if (versions.size() > 1 && inputs.maintenance().isEmpty()) {
             String groups = formatGroups(versions, " on ", version -> version);
             concerns.add(impairment(DiagnosisId.MIXED_VERSIONS, "Members run different etcd versions: " + groups));
         }

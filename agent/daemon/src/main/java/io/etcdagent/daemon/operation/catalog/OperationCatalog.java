@@ -26,6 +26,7 @@ import io.etcdagent.daemon.operation.restart.RebootStopOperation;
 import io.etcdagent.daemon.operation.restart.RestartOperation;
 import io.etcdagent.daemon.operation.restart.StartOperation;
 import io.etcdagent.daemon.operation.restart.StopOperation;
+import io.etcdagent.daemon.operation.restart.UpgradeStopOperation;
 import io.etcdagent.protocol.OperationKind;
 import java.util.Optional;
 import java.util.function.Function;
@@ -40,6 +41,7 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
         return switch (kind) {
             case RESTART -> onMember(run -> new RestartOperation(run, services));
             case STOP, STOP_FOR_COMMAND -> onMember(run -> new StopOperation(run, services));
+            case STOP_FOR_UPGRADE -> onMember(run -> new UpgradeStopOperation(run, services));
             case STOP_FOR_REBOOT -> onMember(run -> new RebootStopOperation(run, services));
             case START -> onMember(run -> new StartOperation(run, services, replacement.participant()));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));

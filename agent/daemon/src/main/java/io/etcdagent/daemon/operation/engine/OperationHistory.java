@@ -276,7 +276,9 @@ public final class OperationHistory implements AutoCloseable {
         if (outcome == OperationOutcome.RESTARTED && checkpoint.hasWorkHook()) {
             notice = notice.withDetail("The result of the hook is unknown, and etcd may lack its change.")
                     .withNext(NextStep.here("To see whether a restart is pending", Show.PROGRESS));
-        } else if (outcome == OperationOutcome.COMPLETED && checkpoint.kind() == OperationKind.STOP_FOR_COMMAND) {
+        } else if (outcome == OperationOutcome.COMPLETED
+                && (checkpoint.kind() == OperationKind.STOP_FOR_COMMAND
+                        || checkpoint.kind() == OperationKind.STOP_FOR_UPGRADE)) {
             notice = notice.withDetail("The boot has ended the command, which may not have finished.");
         }
         return OperationResult.of(checkpoint.state(), notice);

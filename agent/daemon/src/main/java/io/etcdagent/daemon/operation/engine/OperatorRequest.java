@@ -154,6 +154,7 @@ final class OperatorRequest {
                 OperationRequest.isRebootHook(operation.subject()) ? RequestKind.REBOOT : RequestKind.RESTART;
             case STOP -> RequestKind.STOP;
             case STOP_FOR_COMMAND -> RequestKind.RESTART;
+            case STOP_FOR_UPGRADE -> RequestKind.UPGRADE;
             case STOP_FOR_REBOOT -> RequestKind.REBOOT;
             case START -> RequestKind.START;
             case REBOOT_LOCK -> RequestKind.GUARDED_REBOOT;

@@ -5,9 +5,11 @@ import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RestoreGates;
 import io.etcdagent.daemon.decision.preflight.StartSafety.Examination;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
@@ -20,6 +22,7 @@ import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -28,6 +31,8 @@ import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -69,7 +74,10 @@ public final class StartOperation extends Operation {
             failedGates = lifecycle.checkDataInPlace();
         }
         if (!failedGates.isEmpty()) {
-            return OperationResult.refused(run.request().kind(), failedGates);
+            OperationResult refusal = OperationResult.refused(run.request().kind(), failedGates);
+            return stopped == null || isUnitActive()
+                    ? refusal
+                    : refusal.withNotice(Notice.of(run.node().memberName() + " is still down."));
         }
         try {
             participant.release();
@@ -95,9 +103,34 @@ public final class StartOperation extends Operation {
                     : result;
         }
         EarlyStart earlyStart = new EarlyStart(run, services, stop);
-        return stopped.isContinuedBy(run.request())
-                ? earlyStart.startAfterWork(stopped)
-                : earlyStart.startAfterStop(stopped);
+        if (!stopped.isContinuedBy(run.request())) {
+            return earlyStart.startAfterStop(stopped);
+        }
+        OperationResult result = earlyStart.startAfterWork(stopped);
+        boolean installed = stopped.kind() == OperationKind.STOP_FOR_UPGRADE
+                && run.request().failure() == null;
+        return installed && result.state() == OperationState.SUCCEEDED
+                ? verifyVersion(result, Objects.requireNonNull(stopped.subject()))
+                : result;
+    }
+
+    /** Fails the start after an upgrade whose command has succeeded without installing the version. */
+    private OperationResult verifyVersion(OperationResult started, String target) {
+        ClusterView cluster = observer.observeCluster();
+        Optional<String> version =
+                cluster.localMember().map(UpgradePath.versions(cluster)::get).map(EtcdVersion::toString);
+        if (version.equals(Optional.of(target))) {
+            return started;
+        }
+        String name = run.node().memberName();
+        return started.asFailure(
+                version.isEmpty()
+                        ? Notice.of(name + " was started, but does not report its version.")
+                                .withNext(NextStep.findCause())
+                        : Notice.of(name + " is healthy, but runs etcd " + version.get() + ", not " + target + ".")
+                                .withDetail("The command has succeeded without installing that version.")
+                                .withDetails(services.upgradeCheck().describeProgram().stream()
+                                        .toList()));
     }
 
     @Override

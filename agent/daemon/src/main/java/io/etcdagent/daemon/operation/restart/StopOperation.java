@@ -18,7 +18,7 @@ import java.util.Set;
  * etcd in the meantime. The restart lock is released, so requests to stop other members are refused because of the
  * disruption record instead of being queued.
  */
-public sealed class StopOperation extends Operation permits RebootStopOperation {
+public sealed class StopOperation extends Operation permits RebootStopOperation, UpgradeStopOperation {
 
     public StopOperation(OperationRun run, OperationServices services) {
         super(run, services);

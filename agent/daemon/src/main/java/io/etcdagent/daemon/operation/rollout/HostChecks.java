@@ -166,14 +166,14 @@ public final class HostChecks {
                                     .orElse(List.of())));
             Poller.of(time, POLL_INTERVAL).await(deadline, () -> collectResults(request, members, key, results));
         } catch (UnusableKeyException | EtcdException e) {
-            return List.of(GateView.fail(GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts: " + e.getMessage()));
+            return List.of(GateView.fail(GateId.UPGRADE_CHECKED, "Cannot check the hosts: " + e.getMessage()));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
         List<GateView> findings = merge(members, results);
         return findings.isEmpty()
                 ? List.of(GateView.pass(
-                        GateId.ALL_HOSTS_CHECKED,
+                        GateId.UPGRADE_CHECKED,
                         target.isPresent()
                                 ? "Every host has answered, and none has found an obstacle to the upgrade."
                                 : "The hook can run on "
@@ -200,7 +200,7 @@ public final class HostChecks {
     /** Lists each finding once, grouped by gate, with the affected members. */
     private List<GateView> merge(List<RolloutMemberView> members, Map<String, List<GateView>> results) {
         GateView noResult = GateView.fail(
-                        GateId.ALL_HOSTS_CHECKED,
+                        GateId.UPGRADE_CHECKED,
                         "The agent did not respond within " + Durations.format(RESULT_TIMEOUT) + ".")
                 .withRemedy(
                         "Make sure that all agents run the same version and that no other check is in progress, then retry.");

@@ -5,7 +5,6 @@ import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.etcd.model.ClusterId;
-import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -23,8 +22,6 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
-import io.etcdagent.protocol.RolloutView.UpgradeBackup;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import io.etcdagent.protocol.RolloutViewBuilder;
 import java.time.Instant;
 import java.time.ZonedDateTime;
@@ -83,17 +80,6 @@ public record Rollout(
 
     boolean hasHook() {
         return view.hook() != null;
-    }
-
-    /** Returns the version that an upgrade installs, or empty for any other kind. */
-    Optional<EtcdVersion> targetVersion() {
-        return Optional.ofNullable(view.upgrade())
-                .map(UpgradeView::targetVersion)
-                .flatMap(EtcdVersion::parse);
-    }
-
-    Optional<UpgradeBackup> backup() {
-        return Optional.ofNullable(view.upgrade()).map(UpgradeView::backup);
     }
 
     boolean isRunning() {
@@ -217,7 +203,7 @@ public record Rollout(
         return pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failedMembers), now);
     }
 
-    String successSummary() {
+    private String successSummary() {
         int total = view.members().size();
         int succeededCount = view.membersInState(RolloutMemberState.SUCCEEDED).size();
         if (succeededCount == 0) {
@@ -301,7 +287,7 @@ public record Rollout(
      * Changes the state at an operator's request. Returns the rollout unchanged if it is already in that state.
      *
      * <p>After a pause or an abort no further step starts, but a member that is down is still started and verified.
-     * Resuming retries the failed members, and makes an upgrade create a new backup.
+     * Resuming retries the failed members.
      */
     Rollout transitionTo(RolloutState target, String requestedBy, String reason, String now)
             throws RequestRefusedException {
@@ -341,11 +327,10 @@ public record Rollout(
                         : member)
                 .toList();
         return withView(view.toBuilder()
-                        .state(RolloutState.RUNNING)
-                        .notice(notice)
-                        .pause(null)
-                        .members(members))
-                .withBackup(null);
+                .state(RolloutState.RUNNING)
+                .notice(notice)
+                .pause(null)
+                .members(members));
     }
 
     Rollout pauseAutomatically(Notice cause, String now) {
@@ -385,12 +370,6 @@ public record Rollout(
                 .map(member -> member.id().equals(updated.id()) ? updated : member)
                 .toList();
         return withView(view.toBuilder().members(members));
-    }
-
-    /** Sets the backup of an upgrade. Returns any other rollout unchanged. */
-    Rollout withBackup(@Nullable UpgradeBackup backup) {
-        UpgradeView upgrade = view.upgrade();
-        return upgrade == null ? this : withView(view.toBuilder().upgrade(upgrade.withBackup(backup)));
     }
 
     Rollout withInvocationId(String newInvocationId) {

@@ -11,7 +11,6 @@ import io.etcdagent.daemon.operation.rollout.Rollout.Authorization;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -176,7 +175,6 @@ public final class RolloutAuthorizer {
      */
     private static String signedContent(Rollout rollout, long serial) {
         RolloutView view = rollout.view();
-        UpgradeView upgrade = view.upgrade();
         Stream<String> parameters = Stream.of(
                 "rollout v1" + (view.overrides() == null ? "" : " overriding " + String.join(",", view.overrides())),
                 rollout.clusterId(),
@@ -189,7 +187,7 @@ public final class RolloutAuthorizer {
                 view.reason(),
                 Long.toString(view.settleMillis()),
                 Integer.toString(view.failureBudget()),
-                upgrade == null ? null : upgrade.previousVersion() + " to " + upgrade.targetVersion(),
+                null,
                 view.window(),
                 rollout.window());
         Stream<String> members = view.members().stream().flatMap(member -> Stream.of(member.id(), member.name()));

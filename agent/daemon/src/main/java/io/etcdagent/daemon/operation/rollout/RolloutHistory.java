@@ -10,7 +10,6 @@ import io.etcdagent.protocol.RequestOutcome;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.nio.file.Path;
 import java.time.DateTimeException;
 import java.time.Instant;
@@ -107,11 +106,11 @@ public final class RolloutHistory {
                 || !parts.stream().allMatch(part -> isPeriod(part.startedAt(), part.endedAt()))) {
             return Optional.empty();
         }
-        UpgradeView upgrade = rollout.upgrade();
+
         return Optional.of(new HistoryEntry(
                 rollout.id(),
                 kindOf(rollout),
-                upgrade == null ? rollout.hook() : upgrade.targetVersion(),
+                /* subject= */ null,
                 outcomeOf(rollout),
                 rollout.reason(),
                 rollout.requestedBy(),
@@ -151,7 +150,6 @@ public final class RolloutHistory {
                         ? RequestKind.ROLLING_REBOOT
                         : RequestKind.ROLLING_RESTART;
             case DEFRAGMENT -> RequestKind.ROLLING_DEFRAGMENT;
-            case UPGRADE -> RequestKind.UPGRADE;
         };
     }
 

@@ -7,7 +7,6 @@ import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -38,7 +37,6 @@ import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import io.etcdagent.protocol.Step;
 import java.time.DateTimeException;
 import java.time.Duration;
@@ -155,10 +153,7 @@ public final class RolloutPlanner {
         return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
     }
 
-    /**
-     * Refuses to resume a rolling restart that the preflight of a remaining member would pause again. An upgrade is
-     * left to pause, because that gives the steps to reinstall or revert.
-     */
+    /** Refuses to resume a rolling restart that the preflight of a remaining member would pause again. */
     void checkResume(Rollout resumed) throws RequestRefusedException, CoordinationException {
         List<GateView> failedGates = resumed.view().kind() == RolloutKind.RESTART
                 ? Gate.failed(survey.ask(resumed.view()).toGates(spelling))
@@ -196,13 +191,6 @@ public final class RolloutPlanner {
                 .filter(member -> members.stream()
                         .noneMatch(planned -> planned.id().equals(member.id().hex())))
                 .forEach(member -> notes.add(cluster.name(member) + " is left out."));
-        UpgradeView upgrade = null;
-        EtcdVersion target = targetVersion(request).orElse(null);
-        if (target != null) {
-            EtcdVersion oldest = UpgradePath.oldestVersion(cluster, target);
-            upgrade = new UpgradeView(target.toString(), oldest.toString(), null);
-            notes.addAll(UpgradePath.notes(oldest, target));
-        }
         window.ifPresent(
                 parsed -> notes.add("Members are stopped only in the maintenance window " + parsed.text() + "."));
         RolloutView view = RolloutView.builder(
@@ -216,7 +204,6 @@ public final class RolloutPlanner {
                 .ifRequired(request.ifRequired())
                 .settleMillis(
                         OperationRequest.settleTime(request.settleSeconds()).toMillis())
-                .upgrade(upgrade)
                 .window(request.window())
                 .overrides(request.overrides())
                 .notes(notes)
@@ -270,10 +257,6 @@ public final class RolloutPlanner {
         }
     }
 
-    private static Optional<EtcdVersion> targetVersion(RolloutRequest request) {
-        return Optional.ofNullable(request.targetVersion()).flatMap(EtcdVersion::parse);
-    }
-
     /** Returns the rollout that was started with the same idempotency key. */
     private Optional<Rollout> findDuplicate(Optional<IdempotencyKey> key)
             throws CoordinationException, RequestRefusedException {
@@ -322,7 +305,6 @@ public final class RolloutPlanner {
                 .filter(MemberStatus::isLeader)
                 .map(MemberStatus::memberId)
                 .findFirst();
-        Optional<EtcdVersion> target = targetVersion(request);
         List<RolloutMemberView> members = new ArrayList<>();
         for (Member member : selected) {
             if (member.learner() && request.kind() == RolloutKind.DEFRAGMENT) {
@@ -332,14 +314,8 @@ public final class RolloutPlanner {
             String role = member.learner() ? "Learner." : "Follower.";
             String explanation = (isLeader ? "Leader (transfers leadership first)." : role)
                     + (request.ifRequired() ? " Skipped unless a restart is pending." : "");
-            RolloutMemberView view =
-                    RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
-            boolean upgraded = target.isPresent() && target.get().equals(version(member, cluster));
             members.add(
-                    upgraded
-                            ? Rollout.withState(
-                                    view, RolloutMemberState.SKIPPED, UpgradeSteps.alreadyUpgraded(target.get()), now)
-                            : view);
+                    RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : ""));
         }
         return Rollout.sortMembers(members, leader);
     }
@@ -374,16 +350,6 @@ public final class RolloutPlanner {
                 Notice.of("Rollout refused. Nothing was started.").withDetail(reason));
     }
 
-    private static EtcdVersion version(Member member, ClusterView cluster) throws RequestRefusedException {
-        return cluster.status(member.id())
-                .flatMap(status -> EtcdVersion.parse(status.version()))
-                .orElseThrow(() -> new RequestRefusedException(
-                        Reason.NOT_READY,
-                        Notice.of("Cannot determine the etcd version of " + member.label()
-                                        + ": the member is unreachable.")
-                                .withNext(CHECK_HEALTH)));
-    }
-
     /** Checks the stop gates of this node and the cluster-wide gates of the rollout. */
     private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
         List<String> overrides = plan.view().overrides();
@@ -411,7 +377,7 @@ public final class RolloutPlanner {
         if (ownPreflight != null) {
             int position = gates.indexOf(ownPreflight);
             gates.remove(position);
-            // The hosts may be unable to answer if another gate fails. HostChecks has the preflights of an upgrade.
+            // The hosts may be unable to answer if another gate fails.
             boolean ask = kind == RolloutKind.RESTART && Gate.failed(gates).isEmpty();
             gates.addAll(position, checkPreflights(plan, cluster, ownPreflight, ask));
         }
@@ -422,14 +388,12 @@ public final class RolloutPlanner {
         gates.add(checkHookRunnable(hooks, hook));
         GateView clusterKey = checkClusterKey(members, agentsPresent, deadline);
         gates.add(clusterKey);
-        Optional<EtcdVersion> target = plan.targetVersion();
-        target.ifPresent(version -> gates.add(UpgradePath.check(version, cluster)));
         gates.addAll(
                 clusterKey.passed()
-                        ? hostChecks.checkAll(members, target, hook, overrides, cluster)
-                        : List.of(GateView.fail(
-                                        GateId.ALL_HOSTS_CHECKED, "Cannot check the hosts without the cluster key.")
-                                .withCause(GateId.CLUSTER_KEY)));
+                        ? hostChecks.checkAll(members, Optional.empty(), hook, overrides, cluster)
+                        : List.of(
+                                GateView.fail(GateId.UPGRADE_CHECKED, "Cannot check the hosts without the cluster key.")
+                                        .withCause(GateId.CLUSTER_KEY)));
         return gates;
     }
 
@@ -469,8 +433,7 @@ public final class RolloutPlanner {
     static List<GateView> adaptStopGates(
             List<GateView> gates, RolloutKind kind, ClusterView cluster, Spelling spelling) {
         List<GateView> failed = Gate.failed(gates);
-        boolean needsOutage = kind != RolloutKind.UPGRADE
-                && failed.size() == 1
+        boolean needsOutage = failed.size() == 1
                 && failed.get(0).is(GateId.QUORUM_AFTER_STOP)
                 && failed.get(0).retryWith() != null;
         List<NextStep> steps = spelling.spell(

@@ -9,8 +9,6 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
-import io.etcdagent.protocol.RolloutView.UpgradeBackup;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.time.DateTimeException;
 import java.util.HashSet;
 import java.util.Set;
@@ -47,13 +45,6 @@ final class RolloutValidator {
                 "settleMillis",
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
         require("overrides", FieldRules.isRolloutOverrides(view.overrides()));
-        UpgradeView upgrade = view.upgrade();
-        // An upgrade must have a hook, because only rollouts with a hook are authenticated.
-        require(
-                "upgrade",
-                view.kind() == RolloutKind.UPGRADE
-                        ? upgrade != null && view.hook() != null && isUpgrade(upgrade)
-                        : upgrade == null);
         RolloutPause pause = view.pause();
         require("pause", pause == null || (FieldRules.isLine(pause.pausedBy()) && FieldRules.isLine(pause.since())));
         Set<String> memberIds = new HashSet<>();
@@ -63,13 +54,6 @@ final class RolloutValidator {
             require("members.startedAt", FieldRules.isLine(member.startedAt()));
             require("members.endedAt", FieldRules.isLine(member.endedAt()));
         }
-    }
-
-    private static boolean isUpgrade(UpgradeView upgrade) {
-        UpgradeBackup backup = upgrade.backup();
-        return FieldRules.isVersion(upgrade.targetVersion())
-                && FieldRules.isVersion(upgrade.previousVersion())
-                && (backup == null || (FieldRules.isLine(backup.memberName()) && FieldRules.isLine(backup.file())));
     }
 
     private static boolean isWindow(@Nullable String text) {

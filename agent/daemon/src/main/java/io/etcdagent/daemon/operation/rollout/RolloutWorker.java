@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.rollout;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
@@ -25,7 +24,6 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
@@ -61,7 +59,7 @@ final class RolloutWorker {
     private final LocalEtcd localEtcd;
     private final Coordination coordination;
     private final RolloutAuthorizer authorizer;
-    private final UpgradeSteps upgradeSteps;
+
     private final Duration verifyTimeout;
     private final Duration hookTimeout;
     private final Duration gateTimeout;
@@ -95,7 +93,6 @@ final class RolloutWorker {
             Operations operations,
             OperationServices services,
             RolloutAuthorizer authorizer,
-            UpgradeSteps upgradeSteps,
             Time time,
             Duration gateTimeout,
             Runnable wakeUp) {
@@ -105,7 +102,7 @@ final class RolloutWorker {
         this.localEtcd = services.localEtcd();
         this.coordination = services.coordination();
         this.authorizer = authorizer;
-        this.upgradeSteps = upgradeSteps;
+
         this.verifyTimeout = services.lifecycle().verifyTimeout();
         this.hookTimeout = services.hookRunner().timeout();
         this.gateTimeout = gateTimeout;
@@ -157,7 +154,7 @@ final class RolloutWorker {
         if (!rollout.isRunning()) {
             stallDetector.reset();
         }
-        Rollout concluded = conclude(rollout);
+        Rollout concluded = rollout.conclude(time.timestamp());
         Optional<RolloutMemberView> localMember = rollout.member(member);
         Optional<RolloutMemberView> nextMember = rollout.isRunning() ? rollout.nextMember(leader) : Optional.empty();
         Optional<Notice> rejection = localMember
@@ -177,15 +174,6 @@ final class RolloutWorker {
                 write(updated);
             }
         }
-    }
-
-    private Rollout conclude(Rollout rollout) {
-        Rollout concluded = rollout.conclude(time.timestamp());
-        boolean allDone = rollout.isActive() && concluded.view().state() == RolloutState.SUCCEEDED;
-        return rollout.targetVersion()
-                .filter(target -> allDone)
-                .map(target -> upgradeSteps.finish(rollout, target))
-                .orElse(concluded);
     }
 
     /** Writes a change to the state of the rollout. The first agent to write it wins. */
@@ -216,11 +204,6 @@ final class RolloutWorker {
 
     /** Starts the step of the local member. Returns false if it cannot start yet, after reporting the reason. */
     private boolean startStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Optional<EtcdVersion> target = rollout.targetVersion();
-        if (target.isPresent() && target.equals(upgradeSteps.runningVersion())) {
-            report(rollout, localMember, RolloutMemberState.SKIPPED, UpgradeSteps.alreadyUpgraded(target.get()));
-            return true;
-        }
         Optional<ZonedDateTime> nextOpening = rollout.nextOpening(time.now());
         if (nextOpening.isPresent() && rollout.isScheduled()) {
             // Waiting for the next window would block the operators' rollouts, possibly for a week.
@@ -258,11 +241,6 @@ final class RolloutWorker {
             report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }
-        Optional<Rollout> preparing = target.flatMap(version -> upgradeSteps.prepare(rollout, localMember, version));
-        if (preparing.isPresent()) {
-            writeIfChanged(rollout, preparing.get());
-            return true;
-        }
         if (!claimHook(rollout, localMember, invocationId.get())) {
             return true;
         }
@@ -283,10 +261,6 @@ final class RolloutWorker {
             throws CoordinationException {
         // The new operation will overwrite the checkpoint that shows the result of the previous one.
         recordHookResult();
-        if (rollout.targetVersion().isPresent()) {
-            // The member is not running the target version, regardless of what a previous hook run reported.
-            authorizer.ledger().discardSuccess();
-        }
         String hook = rollout.view().hook();
         Claim claim = hook == null ? Claim.GRANTED : authorizer.ledger().claimHook(hook, invocationId);
         String outcome = switch (claim) {
@@ -305,8 +279,6 @@ final class RolloutWorker {
 
     private void submitOperation(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         OperationRequest request = OperationRequest.of(rollout.view().kind().operation())
-                .withTargetVersion(
-                        rollout.targetVersion().map(EtcdVersion::toString).orElse(null))
                 .withRequestId(rollout.id())
                 .withReason(rollout.view().reason())
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
@@ -527,14 +499,7 @@ final class RolloutWorker {
 
     /** Writes the state of the local member. A conflicting write is retried on the next poll. */
     private void report(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        RolloutMemberView verified = rollout.targetVersion()
-                .filter(target -> localMember.state() == RolloutMemberState.SUCCEEDED)
-                .map(target -> upgradeSteps.verify(localMember, target))
-                .orElse(localMember);
-        writeIfChanged(rollout, rollout.withMember(verified));
-    }
-
-    private void writeIfChanged(Rollout rollout, Rollout updated) throws CoordinationException {
+        Rollout updated = rollout.withMember(localMember);
         if (!updated.equals(rollout)) {
             store.write(updated);
         }

@@ -20,7 +20,6 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -62,7 +61,7 @@ public final class Rollouts implements AutoCloseable {
     private final RolloutAuthorizer authorizer;
     private final HostChecks hostChecks;
     private final PreflightSurvey survey;
-    private final UpgradeSteps upgradeSteps;
+
     private final RolloutHistory localHistory;
 
     // Used only by the loop thread.
@@ -96,12 +95,11 @@ public final class Rollouts implements AutoCloseable {
             RolloutAuthorizer authorizer,
             HostChecks hostChecks,
             PreflightSurvey survey,
-            UpgradeSteps upgradeSteps,
             Duration gateTimeout) {
         this.authorizer = authorizer;
         this.hostChecks = hostChecks;
         this.survey = survey;
-        this.upgradeSteps = upgradeSteps;
+
         this.endedRollouts = endedRollouts;
         this.localHistory = localHistory;
         this.store = store;
@@ -119,8 +117,8 @@ public final class Rollouts implements AutoCloseable {
                 survey,
                 services.localEtcd().spelling(),
                 time);
-        this.worker = new RolloutWorker(
-                store, registry, operations, services, authorizer, upgradeSteps, time, gateTimeout, loop::wake);
+        this.worker =
+                new RolloutWorker(store, registry, operations, services, authorizer, time, gateTimeout, loop::wake);
         store.addListener(loop::wake);
         hostChecks.addListener(loop::wake);
         survey.addListener(loop::wake);
@@ -224,15 +222,7 @@ public final class Rollouts implements AutoCloseable {
 
     private RolloutView onChanged(Rollout rollout) {
         loop.wake();
-        return toView(rollout, store.leader());
-    }
-
-    private RolloutView toView(Rollout rollout, Optional<MemberId> leader) {
-        RolloutView view = rollout.view(leader);
-        UpgradeView upgrade = view.upgrade();
-        return upgrade != null && view.state() == RolloutState.PAUSED && authorizer.isAuthentic(rollout)
-                ? upgradeSteps.withRollbackSteps(view, upgrade)
-                : view;
+        return rollout.view(store.leader());
     }
 
     /** Returns the latest rollout as of the last poll, or empty if there is none or it cannot be parsed. */
@@ -290,7 +280,7 @@ public final class Rollouts implements AutoCloseable {
         Optional<LocalNode> local = node.get();
         return stored.filter(rollout ->
                         local.isEmpty() || rollout.belongsTo(local.get().cluster()))
-                .map(rollout -> toView(rollout, store.leader()));
+                .map(rollout -> rollout.view(store.leader()));
     }
 
     /** Returns the time since the last poll started, which the watchdog uses to detect a stuck thread. */
@@ -397,7 +387,7 @@ public final class Rollouts implements AutoCloseable {
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
         // Log each change on every node, so that the history is available everywhere.
         statusLog.info("Rollout status (unverified): {}", rollout.view().message());
-        subscribers.publish(toView(rollout, leader));
+        subscribers.publish(rollout.view(leader));
         if (local.isPresent()) {
             worker.advance(rollout, local.get().member(), leader);
         }

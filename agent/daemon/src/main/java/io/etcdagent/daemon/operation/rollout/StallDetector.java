@@ -56,10 +56,7 @@ final class StallDetector {
         Optional<AgentView> agent = agents.stream()
                 .filter(candidate -> candidate.memberId().equals(member.id()))
                 .findFirst();
-        boolean backingUp = rollout.backup()
-                .filter(backup -> backup.file() == null && backup.memberName().equals(member.name()))
-                .isPresent();
-        boolean inProgress = agent.isPresent() && (member.state() == RolloutMemberState.RUNNING || backingUp);
+        boolean inProgress = agent.isPresent() && member.state() == RolloutMemberState.RUNNING;
         boolean rebooting = isRebooting(rollout, member);
         StepState state = new StepState(rollout.id(), member.id(), member.state());
         if (inProgress || !state.equals(lastState)) {

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation.rollout;
+package io.etcdagent.daemon.operation.restart;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;

@@ -1,9 +1,10 @@
-package io.etcdagent.daemon.operation.rollout;
+package io.etcdagent.daemon.operation.restart;
 
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.Comparator;
@@ -11,6 +12,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** The rules for supported etcd upgrade paths. Makes no requests. */
@@ -59,28 +61,22 @@ final class UpgradePath {
     }
 
     /** Returns the oldest version that a member has reported, or {@code target} if there is none. */
-    static EtcdVersion oldestVersion(ClusterView cluster, EtcdVersion target) {
+    private static EtcdVersion oldestVersion(ClusterView cluster, EtcdVersion target) {
         return versions(cluster).values().stream()
                 .min(Comparator.naturalOrder())
                 .orElse(target);
     }
 
-    /** Returns the warnings to show before an upgrade from {@code oldest}. */
-    static List<String> notes(EtcdVersion oldest, EtcdVersion target) {
-        if (!oldest.isOlderThan(target.withoutPatch())) {
-            return List.of();
-        }
-        String pointOfNoReturn =
-                "Upgrading the last member is the point of no return. The cluster version then changes to "
-                        + target.minorVersion() + ", and etcd " + oldest.minorVersion() + " no longer starts.";
-        return Stream.concat(
-                        Stream.of(pointOfNoReturn), findHop(target).stream().flatMap(hop -> hop.notes().stream()))
-                .toList();
+    /** Returns what the operator must know before an upgrade to the next minor version. */
+    private static String describePrecautions(EtcdVersion oldest, Hop hop) {
+        String pointOfNoReturn = "Upgrading the last member is the point of no return: etcd " + oldest.minorVersion()
+                + " then no longer starts. Until then, an upgrade to " + oldest + " reverts this one.";
+        return Stream.concat(Stream.of(pointOfNoReturn), hop.notes().stream()).collect(Collectors.joining(" "));
     }
 
     /**
      * Checks that the responding members can move to the target version. Members may be reverted to the cluster
-     * version, which is how an unfinished upgrade is rolled back.
+     * version, which is how an unfinished upgrade is rolled back. A gate that passes has any precautions as its remedy.
      */
     static GateView check(EtcdVersion target, ClusterView cluster) {
         EtcdVersion oldest = oldestVersion(cluster, target);
@@ -94,13 +90,15 @@ final class UpgradePath {
             return fail(
                     "All members run etcd " + oldest.minorVersion() + " or later, so " + target
                             + " would be a downgrade.",
-                    "Follow etcd's downgrade procedure: https://etcd.io/docs/latest/downgrades/");
+                    "For the ways back, see " + Guides.UPGRADE);
         }
         if (hop != null && target.isOlderThan(hop.minTarget())) {
             return fail(
                     "etcd " + target + " has a known defect that can corrupt data.",
                     "Choose " + hop.minTarget() + " or later.");
         }
+        GateView supported = GateView.pass(
+                GateId.UPGRADE_PATH, "Upgrading from etcd " + oldest + " to " + target + " is supported.");
         if (oldest.isOlderThan(target.withoutPatch())) {
             EtcdVersion next = new EtcdVersion(oldest.major(), oldest.minor() + 1, 0);
             if (!next.equals(target.withoutPatch())) {
@@ -111,7 +109,7 @@ final class UpgradePath {
             if (hop == null) {
                 return fail(
                         "This agent has no checks for an upgrade to etcd " + target.minorVersion() + ".",
-                        "Follow etcd's upgrade guide, in a rolling restart with a hook.");
+                        "Follow etcd's upgrade guide, with 'rolling-restart -- COMMAND'.");
             }
             if (oldest.isOlderThan(hop.minSource())) {
                 return fail(
@@ -119,8 +117,9 @@ final class UpgradePath {
                                 + " or later on every member, but the oldest runs " + oldest + ".",
                         "Upgrade to the latest release of etcd " + oldest.minorVersion() + " first.");
             }
+            return supported.withRemedy(describePrecautions(oldest, hop));
         }
-        return GateView.pass(GateId.UPGRADE_PATH, "Upgrading from etcd " + oldest + " to " + target + " is supported.");
+        return supported;
     }
 
     private static GateView fail(String evidence, String remedy) {
