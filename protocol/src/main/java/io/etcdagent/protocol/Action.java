@@ -109,7 +109,7 @@ public sealed interface Action {
     }
 
     /**
-     * Starts a rollout. Of the request's options, the version, the hook, {@code ifRequired} and the dry run are
+     * Starts a rollout. Of the request's options, {@code ifRequired} and the dry run are
      * spelled.
      */
     record StartRollout(RolloutRequest request) implements Ctl {
@@ -125,10 +125,6 @@ public sealed interface Action {
                         case RESTART -> List.of("rolling-restart");
                         case DEFRAGMENT -> List.of("defragment", "--cluster");
                     });
-            String hook = request.hook();
-            if (hook != null) {
-                words.addAll(List.of("--hook", hook));
-            }
             if (request.ifRequired()) {
                 words.add("--if-required");
             }

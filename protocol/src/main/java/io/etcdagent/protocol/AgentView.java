@@ -9,7 +9,6 @@ import org.jspecify.annotations.Nullable;
 /**
  * A live agent, as registered in etcd.
  *
- * @param clusterKeyId the fingerprint of the agent's cluster key, or null if it has no usable key
  * @param settings the settings of the agent and its etcd that should be equal on all hosts, by name: {@link #GUARD},
  *     {@link #BACKUP_INTERVAL}, and some of etcd's flags
  * @param warnings the IDs of the checks that warn on its host. Null if there are none
@@ -21,7 +20,7 @@ public record AgentView(
         String host,
         String agentVersion,
         String since,
-        @Nullable String clusterKeyId,
+
         Map<String, String> settings,
         @Nullable List<String> warnings) {
 

@@ -121,8 +121,7 @@ public enum GateId implements WireEnum {
 
     // Before a rollout
     ALL_AGENTS_RUNNING,
-    HOOK_RUNNABLE,
-    CLUSTER_KEY,
+
     NO_OTHER_ROLLOUT,
 
     // Before an upgrade

@@ -5,7 +5,6 @@ import org.jspecify.annotations.Nullable;
 /** The fields of an {@link OperationRequest} that only some kinds have. {@link OperationKind} says which. */
 @SuppressWarnings("ImmutableEnumChecker") // The accessors have no state.
 public enum OperationField {
-    HOOK("hook", OperationRequest::hook),
     TARGET_VERSION("targetVersion", OperationRequest::targetVersion),
     IF_REQUIRED("ifRequired", OperationRequest::ifRequired),
     ALLOW_OUTAGE("allowOutage", OperationRequest::allowOutage),

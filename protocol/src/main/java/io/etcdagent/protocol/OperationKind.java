@@ -7,7 +7,6 @@ import static io.etcdagent.protocol.OperationField.CLUSTER;
 import static io.etcdagent.protocol.OperationField.CONTENTS;
 import static io.etcdagent.protocol.OperationField.ENDPOINT;
 import static io.etcdagent.protocol.OperationField.FAILURE;
-import static io.etcdagent.protocol.OperationField.HOOK;
 import static io.etcdagent.protocol.OperationField.IF_REQUIRED;
 import static io.etcdagent.protocol.OperationField.KEEP_REVISIONS;
 import static io.etcdagent.protocol.OperationField.MEMBER;
@@ -33,7 +32,7 @@ import java.util.Set;
 public enum OperationKind implements WireEnum {
 
     /** Stops etcd, starts it and waits until it has caught up. */
-    RESTART("Restart", Set.of(STOPS_ETCD, BEGINS_RESTART), Set.of(), Set.of(HOOK, IF_REQUIRED, ALLOW_OUTAGE)),
+    RESTART("Restart", Set.of(STOPS_ETCD, BEGINS_RESTART), Set.of(), Set.of(IF_REQUIRED, ALLOW_OUTAGE)),
 
     /** Stops etcd and keeps it down, retaining the disruption record until the next start. */
     STOP("Stop", Set.of(STOPS_ETCD, AWAITS_START), Set.of(), Set.of(ALLOW_OUTAGE)),

@@ -11,9 +11,8 @@ import org.jspecify.annotations.Nullable;
  * The body of {@code POST /v1/operations}. Its kind says which of the {@link OperationField}s it has.
  *
  * @param reason a one-line reason that is shown to other operators
- * @param hook the name of a hook to run while etcd is down
  * @param ifRequired whether to skip the restart unless etcd's binary, settings or CA files have changed since it
- *     started, or a stop for a reboot unless the host requires one. Not valid with a hook
+ *     started, or a stop for a reboot unless the host requires one
  * @param settleSeconds how long the start gates must pass continuously. Defaults to 2
  * @param dryRun whether to check the gates without running the operation
  * @param allowOutage whether to accept an outage of a one- or two-member cluster
@@ -42,7 +41,6 @@ import org.jspecify.annotations.Nullable;
 public record OperationRequest(
         OperationKind kind,
         @Nullable String reason,
-        @Nullable String hook,
         boolean ifRequired,
         @Nullable Double settleSeconds,
         boolean dryRun,
@@ -62,16 +60,6 @@ public record OperationRequest(
         @Nullable String failure,
         @Nullable String requestId)
         implements OperationRequestBuilder.With {
-
-    /** The hook that reboots the host. */
-    public static final String REBOOT = "reboot";
-
-    /** Like {@link #REBOOT}, but the restart is skipped if the host does not need a reboot. */
-    public static final String REBOOT_IF_REQUIRED = "reboot-if-required";
-
-    public static boolean isRebootHook(@Nullable String hook) {
-        return REBOOT.equals(hook) || REBOOT_IF_REQUIRED.equals(hook);
-    }
 
     /** Converts {@code settleSeconds} to a duration, applying the default if it is null. */
     public static Duration settleTime(@Nullable Double seconds) {
@@ -100,7 +88,6 @@ public record OperationRequest(
     /** Returns what the request names beside the local member; see {@link OperationView#subject}. */
     public @Nullable String subject() {
         return switch (kind) {
-            case RESTART -> hook;
             case STOP_FOR_COMMAND -> program;
             case STOP_FOR_UPGRADE -> targetVersion;
             case JOIN, REMOVE -> member;

@@ -19,7 +19,7 @@ import org.jspecify.annotations.Nullable;
  * @param skipped whether the operation succeeded without changes because none were needed
  * @param source for the dry run or the preparation of a rebuild, the data that it would use
  * @param requestId see {@link OperationRequest#requestId}. For the step of a rollout, the rollout's ID
- * @param subject the hook, the program, the backup or the other member that the request names
+ * @param subject the program, the version, the backup or the other member that the request names
  * @param failure see {@link OperationRequest#failure}
  * @param repetition set if earlier attempts have ended in the same way without a change, and this one stands for them
  * @param stoppedServices set if the operation has done its work on the member, but has failed because these services,

@@ -1,5 +1,7 @@
 package io.etcdagent.protocol;
 
+import java.util.Optional;
+
 /** The phases of an operation. Each {@link OperationKind} uses a subset of them. */
 public enum Phase implements WireEnum {
     /** Wait for the restart lock. */
@@ -28,9 +30,6 @@ public enum Phase implements WireEnum {
 
     /** Stop etcd. */
     STOP,
-
-    /** Run the hook while etcd is down. */
-    HOOK,
 
     /** The last phase of a stop or a guarded job, in which etcd may stay down until it is started explicitly. */
     STOPPED,
@@ -68,13 +67,9 @@ public enum Phase implements WireEnum {
      */
     CLEANUP;
 
-    /** Returns the phase in the disruption record. Agents of version 0.4.0 know {@link #STOPPED} as {@link #HOOK}. */
-    public Phase toRecorded() {
-        return this == STOPPED ? HOOK : this;
-    }
-
-    /** Reverses {@link #toRecorded} for an operation of this kind. */
-    public Phase fromRecorded(OperationKind kind) {
-        return this == HOOK && kind.needsExplicitStart() ? STOPPED : this;
+    /** Version 0.5.0 writes this name to the disruption record and the checkpoint while etcd is down for other work. */
+    @Override
+    public Optional<String> formerWireName() {
+        return this == STOPPED ? Optional.of("hook") : Optional.empty();
     }
 }

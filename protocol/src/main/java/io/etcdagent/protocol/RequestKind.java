@@ -23,7 +23,8 @@ public enum RequestKind implements WireEnum {
     JOIN("join", "in place of"),
     REBUILD("rebuild", ""),
     RESTORE("restore", "of"),
-    ROLLING_RESTART("rolling restart", "with"),
+    ROLLING_RESTART("rolling restart", ""),
+    /** Only in the history that version 0.5.0 has saved. */
     ROLLING_REBOOT("rolling reboot", ""),
     ROLLING_DEFRAGMENT("rolling defragmentation", "");
 

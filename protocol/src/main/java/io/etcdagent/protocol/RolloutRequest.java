@@ -21,7 +21,7 @@ import org.jspecify.annotations.Nullable;
 public record RolloutRequest(
         @Nullable RolloutKind kind,
         @Nullable String reason,
-        @Nullable String hook,
+
         boolean ifRequired,
         @Nullable Double settleSeconds,
         @Nullable List<String> members,

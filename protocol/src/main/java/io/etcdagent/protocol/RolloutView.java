@@ -11,7 +11,6 @@ import org.jspecify.annotations.Nullable;
  * The state of a rollout. {@code GET /v1/rollouts/current/events} sends the new state after each change. See {@link
  * RolloutRequest} for the options.
  *
- * @param failureBudget always 0. Kept because 0.4.0 stores and signs it, and an unknown field invalidates a rollout
  * @param pause the details of the pause, or null unless the rollout is paused
  * @param notes notes on the upgrade, the maintenance window and membership changes since the start
  * @param gates for a dry run, the current result of every gate
@@ -36,10 +35,9 @@ public record RolloutView(
         String requestedBy,
         String createdAt,
         @Nullable String endedAt,
-        @Nullable String hook,
+
         boolean ifRequired,
         long settleMillis,
-        int failureBudget,
 
         @Nullable String window,
         @Nullable List<String> overrides,
@@ -62,9 +60,7 @@ public record RolloutView(
     /** Returns its kind and whose turn it is, such as {@code rolling restart, 1 of 3}. */
     public String describeProgress() {
         long done = members.stream().filter(member -> member.state().isDone()).count();
-        String name = OperationRequest.isRebootHook(hook)
-                ? "rolling reboot"
-                : kind.displayName().toLowerCase(Locale.ROOT);
+        String name = kind.displayName().toLowerCase(Locale.ROOT);
         return name + ", " + Math.min(done + 1, members.size()) + " of " + members.size();
     }
 
@@ -167,10 +163,8 @@ public record RolloutView(
                     view.requestedBy(),
                     view.createdAt(),
                     view.endedAt(),
-                    view.hook(),
                     view.ifRequired(),
                     view.settleMillis(),
-                    /* failureBudget= */ 0,
                     view.window(),
                     view.overrides(),
                     view.pause(),

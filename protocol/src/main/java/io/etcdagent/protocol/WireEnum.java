@@ -15,6 +15,11 @@ public interface WireEnum {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
+    /** Returns a name that the previous release writes for this constant, and that is therefore still read from JSON. */
+    default Optional<String> formerWireName() {
+        return Optional.empty();
+    }
+
     /** Returns the constant with the given wire name, or empty if this version has none. */
     static <T extends WireEnum> Optional<T> find(T[] constants, String wireName) {
         return Stream.of(constants)

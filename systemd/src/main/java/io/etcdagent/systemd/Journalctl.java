@@ -6,7 +6,6 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
@@ -20,14 +19,10 @@ import java.util.regex.Pattern;
  */
 public final class Journalctl {
 
-    /** The maximum number of entries that a follower reads per call. */
-    static final int PAGE_SIZE = 1000;
-
     /** The most bytes read for a tail, to limit the time. One entry can have megabytes, and any number of lines. */
     private static final int MAX_TAIL_BYTES = 4 << 20;
 
     private static final String INVOCATION_FILTER = "_SYSTEMD_INVOCATION_ID=";
-    private static final String CURSOR_PREFIX = "-- cursor: ";
 
     /** Matches the start of an entry: the time, the host and the program. Its further lines are indented. */
     private static final Pattern ENTRY_HEADER = Pattern.compile("(\\d{1,12})\\.\\d+ \\S+ \\S+: ");
@@ -100,46 +95,6 @@ public final class Journalctl {
             }
         }
         return entries;
-    }
-
-    /** Returns a follower for the log of an invocation. */
-    public Follower follow(String invocationId) {
-        return new Follower(invocationId);
-    }
-
-    /**
-     * Reads the log of an invocation incrementally. Not thread-safe.
-     *
-     * <p>journald stores entries asynchronously, so the last lines may appear only after the unit has stopped.
-     */
-    public final class Follower {
-
-        private final String invocationId;
-        private Optional<String> cursor = Optional.empty();
-
-        private Follower(String invocationId) {
-            this.invocationId = invocationId;
-        }
-
-        /**
-         * Returns the lines logged since the previous call, oldest first and at most one page.
-         *
-         * @throws SystemdException if the journal cannot be read; the cursor is then not advanced
-         */
-        public List<String> readNewLines() throws SystemdException {
-            List<String> options = new ArrayList<>(List.of("--show-cursor", "--lines=" + PAGE_SIZE));
-            cursor.ifPresent(position -> options.add("--after-cursor=" + position));
-            options.add(INVOCATION_FILTER + invocationId);
-            LineTail page = new LineTail(PAGE_SIZE + 1);
-            read("invocation " + invocationId, options, page, Long.MAX_VALUE);
-            List<String> lines = new ArrayList<>(page.lines());
-            // Only the last line can be the cursor. Earlier lines that resemble one are the unit's output.
-            int last = lines.size() - 1;
-            if (last >= 0 && lines.get(last).startsWith(CURSOR_PREFIX)) {
-                cursor = Optional.of(lines.remove(last).substring(CURSOR_PREFIX.length()));
-            }
-            return lines;
-        }
     }
 
     /**

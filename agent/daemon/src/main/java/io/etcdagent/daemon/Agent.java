@@ -62,7 +62,7 @@ import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Time;
@@ -86,7 +86,6 @@ import io.etcdagent.daemon.observation.resources.PeerStreams;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.RebuildParticipant;
@@ -106,13 +105,9 @@ import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.operation.replace.Uploads;
-import io.etcdagent.daemon.operation.rollout.AuthorizationLedger;
-import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.DefragmentScheduler;
 import io.etcdagent.daemon.operation.rollout.EndedRollouts;
-import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
-import io.etcdagent.daemon.operation.rollout.RolloutAuthorizer;
 import io.etcdagent.daemon.operation.rollout.RolloutHistory;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
@@ -145,9 +140,9 @@ public final class Agent implements AutoCloseable {
     public record Host(
             NodeIdentity identity,
             EtcdUnit unit,
-            Hooks hooks,
+            RebootCheck rebootCheck,
             BackupHooks backupHooks,
-            ClusterKey.Source clusterKey,
+
             Preflight preflight,
             BootIdSource bootIdSource,
             OperationStore operationStore,
@@ -386,7 +381,6 @@ public final class Agent implements AutoCloseable {
                         hostName,
                         host.identity().agentVersion(),
                         startedAt,
-                        host.clusterKey().find().map(ClusterKey::id).orElse(null),
                         Differences.localSettings(settings(), host.unit().isGuarded(), config.backups()),
                         warnings.published()));
         return new AgentRegistry(cluster.sharedState(), keys, CALL_TIMEOUT, registration, time);
@@ -543,7 +537,7 @@ public final class Agent implements AutoCloseable {
                         time),
                 new GateCheck(localEtcd, observer, diagnoses, coordination),
                 new UpgradeCheck(this::readNextStart, () -> settings().map(LocalMember::settings), time),
-                new HookRunner(host.hooks(), config.hookTimeout()));
+                host.rebootCheck());
     }
 
     private Operations newOperations() {
@@ -561,12 +555,8 @@ public final class Agent implements AutoCloseable {
     }
 
     private Rollouts newRollouts() {
-        UpgradeCheck upgradeCheck =
-                new UpgradeCheck(this::readNextStart, () -> settings().map(LocalMember::settings), time);
-        AuthorizationLedger ledger =
-                new AuthorizationLedger(config.stateDirectory().resolve("authorization.json"), time.now());
         return new Rollouts(
-                new RolloutStore(services.etcd(), cluster.sharedState(), keys, CALL_TIMEOUT),
+                new RolloutStore(services.etcd(), cluster.sharedState(), keys, CALL_TIMEOUT, time),
                 registry,
                 operations,
                 services,
@@ -574,20 +564,7 @@ public final class Agent implements AutoCloseable {
                 new EndedRollouts(
                         Optional.of(new AtomicFile(config.stateDirectory().resolve("ended-rollouts")))),
                 new RolloutHistory(config.stateDirectory().resolve("rollouts.json")),
-                new RolloutAuthorizer(host.clusterKey(), ledger, time),
-                new HostChecks(
-                        cluster.sharedState(),
-                        keys,
-                        CALL_TIMEOUT,
-                        registry,
-                        host.clusterKey(),
-                        services.localEtcd(),
-                        services.observer(),
-                        host.hooks(),
-                        upgradeCheck,
-                        time),
-                new PreflightSurvey(
-                        cluster.sharedState(), keys, CALL_TIMEOUT, registry, preflightMonitor, host.hooks(), time),
+                new PreflightSurvey(cluster.sharedState(), keys, CALL_TIMEOUT, registry, preflightMonitor, time),
                 platform.rolloutGateTimeout());
     }
 

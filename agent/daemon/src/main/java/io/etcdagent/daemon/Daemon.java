@@ -22,7 +22,6 @@ import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
-import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -86,9 +85,8 @@ final class Daemon implements AutoCloseable {
                 new NodeIdentity(
                         NodeIdentity.readHostName(), version, unit.name(), platform.unitKind(config), unit.spelling()),
                 unit,
-                platform.createHooks(config, stateDirectory),
+                platform.createRebootCheck(),
                 platform.createBackupHooks(config, stateDirectory, time),
-                () -> ClusterKey.read(platform.clusterKeyFile()),
                 platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
                 BootId.read(),
                 platform.createOperationStore(stateDirectory),

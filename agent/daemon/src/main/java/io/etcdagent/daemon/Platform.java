@@ -24,9 +24,9 @@ import io.etcdagent.daemon.host.kubelet.EtcdProcesses;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
 import io.etcdagent.daemon.host.systemd.DefinitionCache;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.HookType;
-import io.etcdagent.daemon.host.systemd.Hooks;
+import io.etcdagent.daemon.host.systemd.PendingReboot;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
+import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.systemd.SystemdHooks;
 import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -35,7 +35,6 @@ import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.resources.NodeMonitor;
-import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
@@ -90,9 +89,9 @@ public class Platform {
                 .overriddenBy(staticPod ? Map.of(unit, "none") : Map.of(), ADAPTED_DROP_IN.toString());
     }
 
-    /** Returns the path of the cluster key, which authenticates rollouts that run a hook. */
-    protected Path clusterKeyFile() {
-        return ClusterKey.FILE;
+    /** Returns the directory of the files that operators provide. */
+    protected Path configDirectory() {
+        return Path.of("/etc/etcd-agent");
     }
 
     /** Reads the configuration of the local member from its unit. */
@@ -223,17 +222,13 @@ public class Platform {
      */
     void initializeUnit(EtcdUnit unit, OperationStore operationStore) throws UnitException {}
 
-    /** Creates the hooks that run while etcd is stopped. */
-    Hooks createHooks(AgentConfig config, StateDirectory stateDirectory) throws UnitException {
-        return new SystemdHooks(HookType.RESTART, config.deployment().unit());
+    RebootCheck createRebootCheck() {
+        return new PendingReboot(Path.of("/"));
     }
 
     /** Creates the hooks that run after each backup. */
     BackupHooks createBackupHooks(AgentConfig config, StateDirectory stateDirectory, Time time) throws UnitException {
-        return new BackupHooks(
-                HookType.BACKUP.directory(),
-                new SystemdHooks(HookType.BACKUP, config.deployment().unit()),
-                time);
+        return new BackupHooks(SystemdHooks.DIRECTORY, new SystemdHooks(), time);
     }
 
     /** Returns the directories that are searched for etcd's tools. A host command's directory comes first. */

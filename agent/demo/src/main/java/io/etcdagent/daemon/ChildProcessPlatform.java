@@ -16,7 +16,6 @@ import io.etcdagent.daemon.host.systemd.ChildProcessHooks;
 import io.etcdagent.daemon.host.systemd.ChildProcessUnit;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -42,7 +41,7 @@ import org.slf4j.LoggerFactory;
  * Runs etcd and the hooks as child processes of the agent, so that tests and the quickstart need neither systemd nor root.
  *
  * <p>{@link AgentProgram#ETCD_DIRECTORY_VARIABLE} names a directory that contains the binary ({@code etcd}), its environment
- * ({@code etcd.env}), its log ({@code etcd.log}), the cluster key and the hook directories.
+ * ({@code etcd.env}), its log ({@code etcd.log}), and the hooks of backups.
  */
 class ChildProcessPlatform extends Platform {
 
@@ -66,8 +65,8 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    protected Path clusterKeyFile() {
-        return directory.resolve("cluster.key");
+    protected Path configDirectory() {
+        return directory;
     }
 
     @Override
@@ -151,14 +150,9 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    Hooks createHooks(AgentConfig config, StateDirectory state) throws UnitException {
-        return new ChildProcessHooks(directory.resolve("hooks.d"), state.path());
-    }
-
-    @Override
     BackupHooks createBackupHooks(AgentConfig config, StateDirectory state, Time time) throws UnitException {
         Path hookDirectory = directory.resolve("backup.d");
-        // A separate state directory keeps backup hooks and restart hooks from interfering with each other.
+
         return new BackupHooks(
                 hookDirectory, new ChildProcessHooks(hookDirectory, state.path().resolve("backup-hooks")), time);
     }

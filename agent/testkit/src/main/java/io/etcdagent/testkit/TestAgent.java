@@ -90,26 +90,6 @@ public final class TestAgent {
         return directory.resolve("data");
     }
 
-    /** Returns the hook directory. Tests that need it must create it. */
-    public Path hookDirectory() {
-        return directory.resolve("hooks.d");
-    }
-
-    public Path clusterKeyFile() {
-        return directory.resolve("cluster.key");
-    }
-
-    /** Replaces the cluster key atomically. */
-    public void installClusterKey(String key) {
-        try {
-            // A temporary file is accessible only to its owner.
-            Path file = Files.writeString(Files.createTempFile(directory, "key", null), key);
-            Files.move(file, clusterKeyFile(), StandardCopyOption.ATOMIC_MOVE);
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-    }
-
     Path logFile() {
         return directory.resolve("agent.log");
     }

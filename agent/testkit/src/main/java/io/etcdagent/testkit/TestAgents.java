@@ -21,9 +21,6 @@ import java.util.stream.Stream;
 /** A cluster of etcd members with one agent each, on a private range of loopback addresses. */
 public final class TestAgents implements AutoCloseable {
 
-    /** The cluster key with which every agent starts. */
-    public static final String CLUSTER_KEY = "the-cluster-key-of-the-test-agents";
-
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     private final Path directory = FileTree.createTempDirectory("etcd-agents-");
@@ -232,7 +229,7 @@ public final class TestAgents implements AutoCloseable {
                 setup.program(),
                 setup.embedded());
         agent.restoreEtcdBinary();
-        agent.installClusterKey(CLUSTER_KEY);
+
         return agent;
     }
 

@@ -54,7 +54,7 @@ public final class AgentClient {
     /** The status with which an unavailable node sends its complete health report. */
     private static final int HTTP_UNAVAILABLE = 503;
 
-    /** The extra time for a diagnosis, and for a rollout with a hook, for which every agent checks its host. */
+    /** The extra time for a diagnosis, and for a rollout, for which every agent checks its host. */
     private static final Duration WAL_READ_TIMEOUT = Duration.ofMinutes(1);
 
     private static final byte[] NO_BODY = {};

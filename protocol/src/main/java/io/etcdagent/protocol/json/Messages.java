@@ -196,6 +196,7 @@ public final class Messages {
         for (Object element : enumClass.getEnumConstants()) {
             WireEnum constant = (WireEnum) element;
             constants.put(constant.wireName(), constant);
+            constant.formerWireName().ifPresent(name -> constants.put(name, constant));
         }
         return new WireEnumAdapter(Map.copyOf(constants));
     }

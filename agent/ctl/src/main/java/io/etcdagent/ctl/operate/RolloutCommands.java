@@ -19,26 +19,19 @@ import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationState;
-import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutView.RolloutMemberState;
-import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.EventStream;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -52,8 +45,6 @@ import picocli.CommandLine.Parameters;
 
 /** The commands that go through the members one at a time. The agents do that as a rollout, unless a command or a reboot needs a login. */
 public final class RolloutCommands {
-
-    private static final int MAX_OUTPUT_LINES = 10;
 
     private RolloutCommands() {}
 
@@ -427,40 +418,9 @@ public final class RolloutCommands {
                                             Call.of(Call.Kind.SHOW_OPERATION, initialState.id()))))));
         }
         ctl.setResult(result);
-        printHookOutput(ctl, result);
+
         terminal.print(RolloutFormatter.formatResult(result, ctl.steps()));
         return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
-    }
-
-    /** Prints the hook's output for each failed member. Only its agent has that, and decides who may read it. */
-    private static void printHookOutput(EtcdAgentCtl ctl, RolloutView rollout) throws CommandException {
-        for (RolloutMemberView member : rollout.hook() == null
-                ? List.<RolloutMemberView>of()
-                : rollout.membersInState(RolloutMemberState.FAILED)) {
-            AgentClient agent =
-                    ctl.steps().find(member.name()).orElse(ctl.host()).client();
-            try {
-                Optional<OperationView> operation = agent.operations().operations().stream()
-                        .findFirst()
-                        .filter(latest -> latest.state() == OperationState.FAILED
-                                && latest.memberId().equals(member.id()));
-                if (operation.isPresent()) {
-                    ctl.terminal().print(readOutput(agent, operation.get()));
-                }
-            } catch (AgentException e) {
-                ctl.terminal().printError("Cannot read the output of the hook: " + e.getMessage());
-            }
-        }
-    }
-
-    private static List<String> readOutput(AgentClient agent, OperationView operation) throws AgentException {
-        List<String> lines = new ArrayList<>();
-        try (EventStream<OperationEvent> events = agent.followOperation(operation.id(), EtcdAgentCtl.IDLE_TIMEOUT)) {
-            for (Optional<OperationEvent> event = events.next(); event.isPresent(); event = events.next()) {
-                event.map(OperationEvent::output).ifPresent(line -> lines.add("    " + line));
-            }
-        }
-        return lines.subList(Math.max(0, lines.size() - MAX_OUTPUT_LINES), lines.size());
     }
 
     private static RolloutView follow(

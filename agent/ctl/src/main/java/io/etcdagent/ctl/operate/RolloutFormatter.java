@@ -218,18 +218,10 @@ public final class RolloutFormatter {
     }
 
     private static String formatRequest(RolloutView rollout) {
-        String options = formatHookOption(rollout.hook())
-                + (rollout.ifRequired() ? " --if-required" : "")
+        String options = (rollout.ifRequired() ? " --if-required" : "")
                 + (rollout.overrides() == null ? "" : " --override " + String.join(",", rollout.overrides()));
         return "Requested at " + rollout.createdAt() + " by " + rollout.requestedBy() + prefixed(" with", options)
                 + prefixed(", reason: ", rollout.reason());
-    }
-
-    private static String formatHookOption(@Nullable String hook) {
-        if (!OperationRequest.isRebootHook(hook)) {
-            return prefixed(" --hook ", hook);
-        }
-        return OperationRequest.REBOOT.equals(hook) ? " --reboot" : " --reboot --if-required";
     }
 
     private static List<String> formatMembers(RolloutView rollout, Instant now, boolean brief) {
@@ -316,13 +308,6 @@ public final class RolloutFormatter {
                         .forEach(step -> steps.add(step.suggestedOn(List.of(member.name()))));
             }
         }
-        if (rollout.hook() != null) {
-            rollout.membersInState(RolloutMemberState.FAILED).stream()
-                    .filter(member -> member.gates().stream().allMatch(GateView::passed))
-                    .forEach(member ->
-                            steps.add(NextStep.here("To see its steps and the hook's output", Show.LAST_FAILURE)
-                                    .on(member.name())));
-        }
         steps.addAll(nextSteps(rollout, remote));
         lines.addAll(NoticeLayout.formatNextSteps(remote.apply(steps)));
         return lines;
@@ -370,13 +355,6 @@ public final class RolloutFormatter {
     private static FollowUpCommand buildRetryCommand(RolloutView rollout, String members, RemoteSteps remote) {
         FollowUpCommand command = new FollowUpCommand(remote.command(List.of(remote.origin()), "rolling-restart"))
                 .addOption("--members", members);
-        if (!OperationRequest.isRebootHook(rollout.hook())) {
-            command.addOption("--hook", rollout.hook());
-        } else if (OperationRequest.REBOOT.equals(rollout.hook())) {
-            command.addFlag("--reboot");
-        } else {
-            command.addFlag("--reboot").addFlag("--if-required");
-        }
         if (rollout.ifRequired()) {
             command.addFlag("--if-required");
         }

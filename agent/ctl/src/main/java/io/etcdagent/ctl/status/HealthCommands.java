@@ -154,12 +154,11 @@ public final class HealthCommands {
             List<AgentView> agents = Objects.requireNonNullElse(view.agents(), List.<AgentView>of()).stream()
                     .sorted(Comparator.comparing(AgentView::memberName))
                     .toList();
-            Table table = new Table("NAME", "GUARD", "BACKUP INTERVAL", "CLUSTER KEY");
+            Table table = new Table("NAME", "GUARD", "BACKUP INTERVAL");
             agents.forEach(agent -> table.addRow(
                     agent.memberName(),
                     agent.setting(AgentView.GUARD).orElse("-"),
-                    agent.setting(AgentView.BACKUP_INTERVAL).orElse("-"),
-                    Objects.requireNonNullElse(agent.clusterKeyId(), "-")));
+                    agent.setting(AgentView.BACKUP_INTERVAL).orElse("-")));
             return agents.isEmpty()
                     ? List.of()
                     : Stream.concat(Stream.of(""), table.lines().stream()).toList();

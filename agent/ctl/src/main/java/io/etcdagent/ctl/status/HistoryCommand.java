@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
             "Show what was done and what went wrong",
             "Lists this host's requests, the rollouts, and the incidents that this host has seen, oldest first. A request has succeeded unless its line says otherwise."
                     + " Dry runs and skipped restarts are left out, and work that goes as planned is no incident. With a list in --host, shows one timeline for all.",
-            "With an ID, shows who has asked, and the parts of that request. The ID of a part also shows its steps, and the output of its hook to those who may read it."
+            "With an ID, shows who has asked, and the parts of that request. The ID of a part also shows its steps."
         },
         footer = {
             "  etcd-agentctl history",

@@ -10,12 +10,12 @@ import io.etcdagent.protocol.Reason;
 import java.util.List;
 
 /**
- * Withholds etcd's log and the output of hooks from callers without the {@code inspect} role. Both can contain keys and
+ * Withholds etcd's log from callers without the {@code inspect} role. It can contain keys and
  * secrets. They appear only in diagnoses, health reports and operation events, in the fields that this class redacts.
  */
 final class LogAccess {
 
-    static final String WITHHELD = "(withheld: logs and hook output require root or the inspect role)";
+    static final String WITHHELD = "(withheld: logs require root or the inspect role)";
 
     private LogAccess() {}
 

@@ -52,12 +52,12 @@ final class RequestParser {
         OperationRequest operation = read(request, OperationRequest.class);
         require(
                 operation.kind() != OperationKind.REBOOT_LOCK,
-                "The kind reboot-lock is no longer supported. Request a restart with the hook \"reboot\", or enable etcd-agent-guard.service.");
+                "The kind reboot-lock cannot be requested. Use stop-for-reboot, or enable etcd-agent-guard.service.");
         checkFields(operation);
         require(operation.dryRun() || operation.kind() != OperationKind.CHECK_JOIN, "check-join must be a dry run.");
         require(!operation.dryRun() || operation.kind() != OperationKind.RELEASE, "A release cannot be a dry run.");
         checkReason(operation.reason());
-        checkHook(operation.hook());
+
         checkRequestId(operation.requestId());
         require(
                 !operation.restoresFile() || operation.requestId() != null,
@@ -65,7 +65,7 @@ final class RequestParser {
         require(
                 FieldRules.isLine(operation.subject()) && FieldRules.isLine(operation.failure()),
                 "\"backup\", \"member\", \"program\" and \"failure\" must each be one line.");
-        checkIfRequired(operation.ifRequired(), /* isRestart= */ true, operation.hook());
+
         require(
                 FieldRules.isVersion(operation.targetVersion()),
                 "The target version must be a version number, such as 3.6.17.");
@@ -106,17 +106,13 @@ final class RequestParser {
     static RolloutRequest parseRollout(Request request) throws ApiException {
         RolloutRequest rollout = read(request, RolloutRequest.class);
         checkReason(rollout.reason());
-        checkHook(rollout.hook());
-        checkIfRequired(rollout.ifRequired(), rollout.kind() != RolloutKind.DEFRAGMENT, rollout.hook());
+
         checkSettleSeconds(rollout.settleSeconds());
         checkOverrideReason(rollout.overrides(), rollout.reason());
         require(
                 FieldRules.isRolloutOverrides(rollout.overrides())
                         && (rollout.overrides() == null || rollout.kind() != RolloutKind.DEFRAGMENT),
                 "A rollout can override only the gate preflight, and only for a restart.");
-        require(
-                rollout.hook() == null || rollout.kind() != RolloutKind.DEFRAGMENT,
-                "\"hook\" is only valid for restarts and upgrades.");
         List<String> members = rollout.members();
         require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
         return rollout;
@@ -192,20 +188,6 @@ final class RequestParser {
         require(
                 names == null || (names.size() <= MAX_NAMES && names.stream().allMatch(FieldRules::isReason)),
                 "\"acceptLoss\" must be a list of member names.");
-    }
-
-    private static void checkHook(@Nullable String hook) throws ApiException {
-        require(
-                FieldRules.isHookName(hook),
-                "\"hook\" must name a file in /etc/etcd-agent/hooks.d. Names consist of lowercase letters, digits,"
-                        + " dots, underscores and hyphens, and start with a letter or a digit.");
-    }
-
-    private static void checkIfRequired(boolean ifRequired, boolean isRestart, @Nullable String hook)
-            throws ApiException {
-        require(
-                !ifRequired || (isRestart && hook == null),
-                "\"ifRequired\" is only valid for a restart without a hook.");
     }
 
     private static void checkSettleSeconds(@Nullable Double seconds) throws ApiException {

@@ -39,7 +39,7 @@ public record AgentConfig(
         Deployment deployment,
         Duration healthInterval,
         Duration verifyTimeout,
-        Duration hookTimeout,
+
         Backups.BackupConfig backups,
         Optional<MaintenanceWindow> defragmentWindow,
         Optional<InetSocketAddress> metricsAddress,

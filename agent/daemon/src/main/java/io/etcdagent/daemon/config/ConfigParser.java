@@ -81,7 +81,6 @@ final class ConfigParser {
                 deployment(),
                 seconds(Setting.HEALTH_INTERVAL),
                 seconds(Setting.VERIFY_TIMEOUT),
-                seconds(Setting.HOOK_TIMEOUT),
                 backups(),
                 parseOptional(
                         Setting.DEFRAGMENT_WINDOW,

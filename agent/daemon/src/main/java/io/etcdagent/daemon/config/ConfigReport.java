@@ -65,7 +65,10 @@ public record ConfigReport(
         SettingValues values = explicitValues.withMember(discoveryResult.member());
         ConfigParser parser = new ConfigParser(values);
         Optional<AgentConfig> config = parser.parseConfig();
-        return new ConfigReport(values, parser.errors(), config, discoveryResult, discoveryResult.problems());
+        return new ConfigReport(values, parser.errors(), config, discoveryResult, discoveryResult.problems())
+                .withProblems(values.obsoleteVariables().stream()
+                        .map(ObsoleteSettings::warning)
+                        .toList());
     }
 
     /** Returns how etcd runs, or empty if those settings are invalid. */
@@ -83,6 +86,11 @@ public record ConfigReport(
                 config,
                 discoveryResult,
                 Stream.concat(problems.stream(), additional.stream()).distinct().toList());
+    }
+
+    /** Returns a copy that warns of the files that an earlier release has read from this directory. */
+    public ConfigReport withObsoleteFiles(Path directory) {
+        return withProblems(ObsoleteSettings.checkFiles(directory));
     }
 
     /** Checks the certificates, and returns a copy with their problems added. */

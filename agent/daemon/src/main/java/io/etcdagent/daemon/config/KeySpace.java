@@ -11,7 +11,6 @@ import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
 import io.etcdagent.daemon.observation.rollback.HighWaterRecords;
-import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
 import io.etcdagent.daemon.operation.rollout.RolloutStore;
 import java.util.List;
@@ -30,7 +29,6 @@ public final class KeySpace {
                 new Section(
                         keys.highWaterMarks(),
                         entry -> HighWaterRecords.validate(keys.highWaterMarks(), entry, time.now())),
-                new Section(keys.hostChecks(), HostChecks.FORMAT::read),
                 new Section(keys.preflightAnswers(), PreflightSurvey.FORMAT::read),
                 new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
                 new Section(keys.findings(), FindingExchange.FORMAT::read),

@@ -22,8 +22,6 @@ public enum Setting {
                     + " container gets."),
     HEALTH_INTERVAL("5", "Interval between health checks, in seconds."),
     VERIFY_TIMEOUT("300", "Time limit for a restarted member to become healthy and catch up, in seconds."),
-    HOOK_TIMEOUT(
-            "600", "Time limit for a restart hook, in seconds. On timeout, the hook is killed and etcd is started."),
     BACKUP_INTERVAL("", "Backup interval, such as 6h, or off if you have your own. Only one host creates each backup."),
     BACKUP_DIR("", "Directory for the backups taken on this host."),
     BACKUP_RETENTION(

@@ -19,7 +19,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
@@ -41,7 +40,6 @@ public final class Differences {
 
     private static final String CLIENT_AUTH = "client-cert-auth";
     private static final String QUOTA = "quota-backend-bytes";
-    private static final String CLUSTER_KEY = "cluster-key";
 
     /** The timeout settings to compare, with etcd's defaults in milliseconds. */
     private static final Map<String, String> TIMEOUTS = Map.of("heartbeat-interval", "100", "election-timeout", "1000");
@@ -53,8 +51,7 @@ public final class Differences {
             Map.entry(QUOTA, "etcd's quota-backend-bytes"),
             Map.entry(CLIENT_AUTH, "etcd's authentication of clients by certificate"),
             Map.entry(AgentView.GUARD, "The guard"),
-            Map.entry(AgentView.BACKUP_INTERVAL, "The backup interval"),
-            Map.entry(CLUSTER_KEY, "The cluster key"));
+            Map.entry(AgentView.BACKUP_INTERVAL, "The backup interval"));
 
     private final AgentRegistry registry;
     private final AtomicBoolean outdated = new AtomicBoolean(true);
@@ -123,9 +120,7 @@ public final class Differences {
         for (Map.Entry<String, String> setting : NAMES) {
             Map<String, Set<String>> hostsByValue = new TreeMap<>();
             for (AgentView agent : agents) {
-                Optional<String> value = setting.getKey().equals(CLUSTER_KEY)
-                        ? Optional.of(Objects.requireNonNullElse(agent.clusterKeyId(), "missing"))
-                        : agent.setting(setting.getKey());
+                Optional<String> value = agent.setting(setting.getKey());
                 view.find(MemberId.parse(agent.memberId()))
                         .ifPresent(member -> value.ifPresent(known -> hostsByValue
                                 .computeIfAbsent(known, key -> new TreeSet<>())

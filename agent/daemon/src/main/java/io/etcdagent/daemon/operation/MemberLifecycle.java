@@ -203,7 +203,7 @@ public final class MemberLifecycle {
      * Starts the stopped member, waits for the start gates, and then removes the disruption record. etcd is started
      * even after an earlier failure, unless starting it is unsafe. The record is kept until the member is up.
      *
-     * @param priorFailure a failure of the stop or the hook, which fails the operation; null if there was none
+     * @param priorFailure a failure of the stop, which fails the operation; null if there was none
      */
     public OperationResult startAndVerify(OperationRun run, @Nullable String priorFailure) throws InterruptedException {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
@@ -247,11 +247,6 @@ public final class MemberLifecycle {
         if (failedGates.isEmpty() && !start.hasAttemptedStart()) {
             // Another program has started etcd, so the data may have been moved from under it.
             failedGates = checkDataInPlace();
-            if (!failedGates.isEmpty() && run.checkpoint().hasWorkHook()) {
-                return OperationResult.unfinished(
-                                Notice.of(label + " runs, but is not healthy.").withDetails(priorFailures))
-                        .withGates(failedGates);
-            }
         }
         if (failedGates.isEmpty()) {
             failedGates = Gate.failed(
@@ -275,8 +270,7 @@ public final class MemberLifecycle {
     }
 
     /**
-     * Returns a failed gate if the running etcd would lose its writes with a restart. Work that has caused this keeps its
-     * record, because the same work may be waiting for its turn on the other hosts.
+     * Returns a failed gate if the running etcd would lose its writes with a restart.
      */
     public List<GateView> checkDataInPlace() {
         return localEtcd.runPreflight().findMissingData().stream()

@@ -169,10 +169,10 @@ public final class OperationRun {
     }
 
     /**
-     * Publishes a line that a hook or etcd has written. Reading this output requires the {@code inspect} role, so it
+     * Publishes a line that etcd has written. Reading this output requires the {@code inspect} role, so it
      * must not be included in a message.
      *
-     * @param source the name of the hook or program
+     * @param source the name of the program
      */
     public void reportOutput(String source, String line) {
         events.reportOutput(source, line);

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 
@@ -24,4 +25,4 @@ public record OperationServices(
         MemberLifecycle lifecycle,
         GateCheck gates,
         UpgradeCheck upgradeCheck,
-        HookRunner hookRunner) {}
+        RebootCheck rebootCheck) {}

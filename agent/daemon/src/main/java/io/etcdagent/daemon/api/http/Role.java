@@ -8,7 +8,7 @@ public enum Role implements WireEnum {
     NONE,
     /** Read access to health, status, gates, the lock and metrics. */
     OBSERVE,
-    /** Read access to the data in etcd, to etcd's log and to the output of hooks. */
+    /** Read access to the data in etcd and to etcd's log. */
     INSPECT,
     /** Full access. */
     OPERATE;

@@ -196,11 +196,9 @@ final class IncidentDetector {
         if (failed && cause.diagnosis() == null) {
             cause = new Cause(cause.members(), cause.message(), exited ? Certainty.EXITED : Certainty.INFERRED, null);
         }
-        // The record of a rolling reboot does not name its hook, but a host that only runs one still refuses
-        // connections.
-        if (planned && (maintenanceKind == OperationKind.REBOOT_LOCK || (maintenancePhase == Phase.HOOK && !exited))) {
+        if (planned && maintenanceKind == OperationKind.REBOOT_LOCK) {
             String message = view.name(member) + " was not back " + Durations.format(MAX_REBOOT_TIME)
-                    + " after its planned " + (maintenanceKind == OperationKind.REBOOT_LOCK ? "reboot." : "stop.");
+                    + " after its planned reboot.";
             return new Condition(
                     IncidentKind.MEMBER_DOWN,
                     cause.diagnosis() == null ? new Cause(cause.members(), message, Certainty.INFERRED, null) : cause,

@@ -32,7 +32,7 @@ public final class AgentRegistry implements AutoCloseable {
         require("host", FieldRules.isLine(agent.host()));
         require("agentVersion", FieldRules.isLine(agent.agentVersion()));
         require("since", FieldRules.isLine(agent.since()));
-        require("clusterKeyId", FieldRules.isId(agent.clusterKeyId()));
+
         Map<String, String> settings = agent.settings();
         require(
                 "settings",

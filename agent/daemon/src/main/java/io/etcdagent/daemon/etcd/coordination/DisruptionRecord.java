@@ -209,9 +209,9 @@ public final class DisruptionRecord {
             return Optional.empty();
         }
         KeyValue keyValue = entry.get();
-        Disruption recorded = FORMAT.read(keyValue);
-        Disruption disruption = recorded.withPhase(recorded.phase().fromRecorded(recorded.kind()));
-        return Optional.of(new StoredDisruption(disruption, keyValue.createRevision(), keyValue.modRevision()));
+
+        return Optional.of(
+                new StoredDisruption(FORMAT.read(keyValue), keyValue.createRevision(), keyValue.modRevision()));
     }
 
     /** Reads the record, if it belongs to the given operation. */
@@ -293,8 +293,8 @@ public final class DisruptionRecord {
 
     private Optional<StoredDisruption> write(Transaction guard, Disruption disruption, String action)
             throws CoordinationException {
-        Disruption recorded = disruption.withPhase(disruption.phase().toRecorded());
-        return commit(guard.put(keys.disruption(), FORMAT.write(keys.disruption(), recorded)), action);
+
+        return commit(guard.put(keys.disruption(), FORMAT.write(keys.disruption(), disruption)), action);
     }
 
     /** Commits the transaction, then reads the record. */

@@ -25,7 +25,6 @@ public final class FieldRules {
     /** The length limit of a line of text, which leaves room for the subject of a client certificate. */
     public static final int MAX_LINE_LENGTH = 2000;
 
-    private static final Pattern HOOK_NAME = Pattern.compile("[a-z0-9][a-z0-9._-]{0,254}");
     private static final Pattern VERSION = Pattern.compile("[1-9]([.](0|[1-9][0-9]{0,5})){2}");
     private static final Pattern HEX_ID = Pattern.compile("0|[1-9a-f][0-9a-f]{0,15}");
     private static final Pattern ID = Pattern.compile("[A-Za-z0-9][A-Za-z0-9._-]{0,63}");
@@ -50,10 +49,6 @@ public final class FieldRules {
     /** Returns whether the text is the ID of an operation or a rollout. Such an ID needs no quoting in a shell. */
     public static boolean isId(@Nullable String text) {
         return matches(ID, text);
-    }
-
-    public static boolean isHookName(@Nullable String text) {
-        return matches(HOOK_NAME, text);
     }
 
     /** Returns whether the text is an etcd release, such as {@code 3.6.17}. */

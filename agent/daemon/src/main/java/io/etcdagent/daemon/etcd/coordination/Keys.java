@@ -82,19 +82,6 @@ public record Keys(String prefix) {
         return prefix + "/backup/latest";
     }
 
-    /** Returns the prefix of the keys that the agents use for host checks before an upgrade. */
-    public String hostChecks() {
-        return prefix + "/host-checks/";
-    }
-
-    public String hostCheckRequest() {
-        return hostChecks() + "request";
-    }
-
-    public String hostCheckResult(MemberId member) {
-        return hostChecks() + member.hex();
-    }
-
     /** Returns the key whose revision asks every agent to run its preflight. Its value is not read. */
     public String preflightRequest() {
         return prefix + "/preflight-request";

@@ -7,7 +7,6 @@ import static io.etcdagent.protocol.Phase.CLEANUP;
 import static io.etcdagent.protocol.Phase.COMPACT;
 import static io.etcdagent.protocol.Phase.COMPARE;
 import static io.etcdagent.protocol.Phase.DEFRAGMENT;
-import static io.etcdagent.protocol.Phase.HOOK;
 import static io.etcdagent.protocol.Phase.MOVE_ASIDE;
 import static io.etcdagent.protocol.Phase.PROMOTE;
 import static io.etcdagent.protocol.Phase.REMOVE;
@@ -33,7 +32,7 @@ public final class PhaseRules {
     private static final Set<Phase> START_REACHED = EnumSet.of(START, CATCH_UP, PROMOTE, VERIFY, COMPARE, CLEANUP);
     private static final Set<Phase> MEMBERSHIP_CHANGE_COMMITTED =
             union(START_REACHED, REMOVE, ADD, BOOTSTRAP, MOVE_ASIDE);
-    private static final Set<Phase> STOP_REACHED = union(MEMBERSHIP_CHANGE_COMMITTED, STOP, HOOK, Phase.STOPPED);
+    private static final Set<Phase> STOP_REACHED = union(MEMBERSHIP_CHANGE_COMMITTED, STOP, Phase.STOPPED);
     private static final Set<Phase> TIMER_REACHED = union(STOP_REACHED, RESCUE_TIMER);
     private static final Set<Phase> MAINTENANCE_REACHED = union(TIMER_REACHED, COMPACT, DEFRAGMENT);
 

@@ -12,7 +12,7 @@ import java.util.Set;
 import java.util.regex.Pattern;
 
 /**
- * Validates the hook executables in a directory. Hooks run as root at the request of API clients, so they must be
+ * Validates the hook executables in a directory. Hooks run as root at the agent's request, so they must be
  * writable only by root.
  *
  * @param allowedOwners the UIDs that may own the directory and its files

@@ -9,22 +9,18 @@ import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.Optional;
 
 /**
  * Detects whether the host needs a reboot.
  *
  * @param root the file system root
  */
-record PendingReboot(Path root) {
+public record PendingReboot(Path root) implements RebootCheck {
 
-    /** Returns the reason why no reboot is needed, or empty if one is. */
-    Optional<String> skipReason() throws UnitException {
+    @Override
+    public boolean isRequired() throws UnitException {
         try {
-            return Files.exists(root.resolve("run/reboot-required")) || hasNewKernel() || isKernelOutdated()
-                    ? Optional.empty()
-                    : Optional.of("no reboot is required: /run/reboot-required does not exist, and neither /boot nor"
-                            + " needrestart (if installed) shows a new kernel");
+            return Files.exists(root.resolve("run/reboot-required")) || hasNewKernel() || isKernelOutdated();
         } catch (IOException e) {
             throw new UnitException("cannot determine whether a reboot is required: " + e, e);
         }

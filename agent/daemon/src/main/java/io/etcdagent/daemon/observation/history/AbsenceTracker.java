@@ -48,7 +48,7 @@ final class AbsenceTracker {
     /**
      * Returns whether the member may be down for maintenance. A maintenance stop remains in effect until an operator
      * starts the member. Any other disruption record is considered stale after {@link #MAX_PLANNED_ABSENCE}, unless the
-     * host refuses connections, which means that the host is up and may still be running a hook.
+     * host refuses connections, which means that the host is up and its agent may still start the member.
      */
     private static boolean mayBeInMaintenance(
             MemberObservation observation, Duration absence, CachedDisruption.State record) {

@@ -11,13 +11,11 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
@@ -52,7 +50,6 @@ import org.slf4j.LoggerFactory;
  * <ol>
  *   <li>The checkpoint is unreadable: etcd is started only if the disruption record shows that it should be running.
  *   <li>A replacement was not committed: it is cleaned up.
- *   <li>A hook is still running: etcd is started after the hook exits.
  *   <li>The agent may have stopped etcd: etcd is started now or, if that is unsafe, kept stopped until an operator
  *       starts it. Once etcd has been running, it is started again only if it fails, so that an operator can stop it.
  *   <li>Everything else needs the disruption record, and therefore a quorum. {@link CrashRecoveryPolicy} decides it.
@@ -66,9 +63,6 @@ final class CrashRecovery {
 
     /** How long one pass waits for the start gates, not counting the settle time. Ends between two start attempts. */
     private static final Duration PASS_TIMEOUT = MemberStart.START_RETRY_DELAY.plusSeconds(3);
-
-    /** How long a hook's state may be unreadable before etcd is started, even if the hook is still running. */
-    private static final Duration HOOK_STATE_TIMEOUT = Duration.ofSeconds(30);
 
     private static final PendingWork START_FAILED =
             new PendingWork.Cleanup(Notice.of("The agent may have stopped etcd and cannot start it again.")
@@ -105,7 +99,6 @@ final class CrashRecovery {
     private final DisruptionRecord disruptionRecord;
     private final OperationStore store;
     private final MemberLifecycle lifecycle;
-    private final HookRunner hookRunner;
     private final MembershipCleanup membershipCleanup;
     private final BootIdSource bootIdSource;
     private final Heartbeat heartbeat;
@@ -113,11 +106,6 @@ final class CrashRecovery {
 
     /** Renews the rescue timer across passes, because a member can be down for hours while a pass takes seconds. */
     private final RescueTimerRenewal timer;
-
-    /** The deadline of a hook that a previous agent process started. The timeout is reset when the agent restarts. */
-    private @Nullable Deadline hookDeadline;
-
-    private @Nullable Deadline hookStateDeadline;
 
     /**
      * The operation for which this process has started etcd and has seen a new invocation running. Cleared when etcd
@@ -135,7 +123,7 @@ final class CrashRecovery {
         this.disruptionRecord = services.coordination().record();
         this.store = services.coordination().store();
         this.lifecycle = services.lifecycle();
-        this.hookRunner = services.hookRunner();
+
         this.membershipCleanup = membershipCleanup;
         this.bootIdSource = bootIdSource;
         this.heartbeat = heartbeat;
@@ -172,10 +160,6 @@ final class CrashRecovery {
             return cleanUpReplacement(latest);
         }
         OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;
-        if (running != null && isHookRunning(running)) {
-            return new PendingWork.Cleanup("Hook '" + running.hook() + "' of operation " + running.operationId()
-                    + " is still running. etcd will be started when the hook exits.");
-        }
         if (running != null && running.mayHaveStoppedEtcd() && !running.needsExplicitStart()) {
             Optional<PendingWork> notStarted = startOrHoldDown(running, label(node));
             if (notStarted.isPresent()) {
@@ -430,67 +414,6 @@ final class CrashRecovery {
         }
     }
 
-    // Hooks
-
-    /**
-     * Returns whether the hook of a restart is still running, and stops it if it has timed out. The hook can be running
-     * while the checkpoint is still in the stop phase, because later phases start even if the checkpoint cannot be
-     * written.
-     */
-    private boolean isHookRunning(OperationCheckpoint checkpoint) {
-        String name = checkpoint.hook();
-        if (name == null || !checkpoint.mayHaveStoppedEtcd() || checkpoint.hasReachedStart()) {
-            return false;
-        }
-        try {
-            return pollHook(name, isFromPreviousBoot(checkpoint));
-        } catch (UnitException e) {
-            // The error may be transient, so retry until the timeout.
-            if (hookStateDeadline == null) {
-                hookStateDeadline = time.after(HOOK_STATE_TIMEOUT);
-            }
-            boolean retry = !hookStateDeadline.isExpired();
-            log.warn(
-                    "Cannot read the state of hook {}, {}: {}",
-                    name,
-                    retry ? "retrying" : "continuing anyway",
-                    e.getMessage());
-            return retry;
-        }
-    }
-
-    private boolean pollHook(String name, boolean rebooted) throws UnitException {
-        Hooks.RunningHook hook = hookRunner.hooks().findRunning(name).orElse(null);
-        if (hook == null) {
-            return false;
-        }
-        Optional<Hooks.HookResult> result = rebooted
-                ? Optional.of(new Hooks.HookResult(false, "the host was rebooted"))
-                : HookRunner.readResult(hook);
-        if (result.isPresent()) {
-            log.info(
-                    "Hook '{}', started by a previous agent process, has exited: {}",
-                    name,
-                    result.get().message());
-        } else {
-            if (hookDeadline == null) {
-                log.info("Hook '{}', started by a previous agent process, is still running", name);
-                hookDeadline = time.after(hookRunner.timeout());
-            }
-            if (!hookDeadline.isExpired()) {
-                hookStateDeadline = null;
-                // The previous process may have armed the timer almost five minutes ago, so the timer may be about to
-                // fire.
-                timer.ensureStarted();
-                timer.renewIfDue();
-                return true;
-            }
-            log.info("{}", hookRunner.timeoutMessage(name));
-        }
-        hook.stop(HookRunner.STOP_TIMEOUT);
-        return false;
-    }
-
     // Guarded stops
 
     /**
@@ -641,9 +564,6 @@ final class CrashRecovery {
                 : start.startAndAwaitHealthy(deadline);
         if (start.hasAttemptedStart()) {
             startedOperationId = null;
-        }
-        if (failedGates.isEmpty() && state.running() != null && state.running().hasWorkHook()) {
-            failedGates = lifecycle.checkDataInPlace();
         }
         if (failedGates.isEmpty()) {
             return complete(state, true);

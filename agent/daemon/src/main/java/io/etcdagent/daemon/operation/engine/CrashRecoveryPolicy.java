@@ -96,7 +96,7 @@ final class CrashRecoveryPolicy {
             return OperationOutcome.FAILED_VERIFICATION;
         }
         // These operations leave their last step to systemd or to the next boot.
-        if (running.kind() == OperationKind.GUARD || (running.endsWithBoot() && rebooted)) {
+        if (running.kind() == OperationKind.GUARD || (running.kind().endsWithBoot() && rebooted)) {
             return OperationOutcome.COMPLETED;
         }
         return stopping || running.hasStoppedForRestart() ? OperationOutcome.RESTARTED : OperationOutcome.UNKNOWN;

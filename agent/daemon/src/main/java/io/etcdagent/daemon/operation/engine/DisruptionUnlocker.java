@@ -131,7 +131,7 @@ public final class DisruptionUnlocker {
         }
         if (!disruption.isDefragmentation()) {
             if (operations.pendingWork() instanceof PendingWork.Cleanup cleanup) {
-                // A hook may be running, and the start below would interfere with it.
+                // The start below would interfere with the cleanup.
                 throw refusal(cleanup.notice().asCauseOf("The disruption record cannot be removed yet."));
             }
             try {

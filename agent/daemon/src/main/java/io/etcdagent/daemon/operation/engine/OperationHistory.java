@@ -12,7 +12,6 @@ import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.protocol.Action.Shell;
-import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
@@ -273,10 +272,7 @@ public final class OperationHistory implements AutoCloseable {
             case UNKNOWN ->
                 Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.");
         };
-        if (outcome == OperationOutcome.RESTARTED && checkpoint.hasWorkHook()) {
-            notice = notice.withDetail("The result of the hook is unknown, and etcd may lack its change.")
-                    .withNext(NextStep.here("To see whether a restart is pending", Show.PROGRESS));
-        } else if (outcome == OperationOutcome.COMPLETED
+        if (outcome == OperationOutcome.COMPLETED
                 && (checkpoint.kind() == OperationKind.STOP_FOR_COMMAND
                         || checkpoint.kind() == OperationKind.STOP_FOR_UPGRADE)) {
             notice = notice.withDetail("The boot has ended the command, which may not have finished.");
@@ -285,7 +281,7 @@ public final class OperationHistory implements AutoCloseable {
     }
 
     private static String describeCompletion(OperationView operation, OperationCheckpoint checkpoint) {
-        if (checkpoint.endsWithBoot()) {
+        if (checkpoint.kind().endsWithBoot()) {
             return operation.memberName() + " was rebooted and is healthy.";
         }
         return operation.kind() == OperationKind.GUARD

@@ -8,7 +8,6 @@ import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException.Reason;
 import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
-import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Heartbeat;
@@ -87,7 +86,7 @@ public final class Operations implements AutoCloseable {
     private final Coordination coordination;
     private final EtcdStarter starter;
     private final GateCheck gateCheck;
-    private final Hooks hooks;
+
     private final BootIdSource bootIdSource;
     private final DependentServices dependents;
     private final Function<OperationKind, OperationSpec> specs;
@@ -132,7 +131,7 @@ public final class Operations implements AutoCloseable {
         this.coordination = services.coordination();
         this.starter = services.lifecycle().starter();
         this.gateCheck = services.gates();
-        this.hooks = services.hookRunner().hooks();
+
         this.bootIdSource = bootIdSource;
         this.dependents = dependents;
         this.specs = specs;
@@ -289,14 +288,6 @@ public final class Operations implements AutoCloseable {
         if (noControl.isPresent()) {
             throw new RequestRefusedException(
                     OperationResult.abortSummary(kind, OperationState.REFUSED), List.of(noControl.get()));
-        }
-        String hook = request.hook();
-        if (hook == null) {
-            return;
-        }
-        Optional<String> blocker = hooks.blocker(hook);
-        if (blocker.isPresent()) {
-            throw refusal(Reason.UNSUPPORTED, kind, Notice.of(blocker.get()));
         }
     }
 
@@ -867,12 +858,6 @@ public final class Operations implements AutoCloseable {
 
     private void abandon(OperationRun run, Time.@Nullable Worker workerToJoin) {
         boolean committed = !run.cancel();
-        boolean rebooting = run.events().view().phase() == Phase.HOOK
-                && OperationRequest.isRebootHook(run.request().hook());
-        if (rebooting) {
-            // Do not wait: the operation is waiting for the shutdown, and the shutdown is waiting for the agent.
-            return;
-        }
         boolean finished = awaitTermination(workerToJoin);
         if (!finished && committed && shouldStartEtcdOnShutdown(run.events().view())) {
             try {
@@ -895,8 +880,8 @@ public final class Operations implements AutoCloseable {
     }
 
     /**
-     * Returns whether to start etcd if the agent exits during the operation. A running hook and a stop that must remain
-     * in effect are left to the next agent process, and a defragmentation never stops etcd.
+     * Returns whether to start etcd if the agent exits during the operation. A stop that must remain
+     * in effect is left to the next agent process, and a defragmentation never stops etcd.
      */
     private static boolean shouldStartEtcdOnShutdown(OperationView view) {
         OperationKind kind = view.kind();

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.engine;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.Repetition;
@@ -150,10 +149,9 @@ final class OperatorRequest {
 
     private static RequestKind kindOf(OperationView operation) {
         return switch (operation.kind()) {
-            case RESTART ->
-                OperationRequest.isRebootHook(operation.subject()) ? RequestKind.REBOOT : RequestKind.RESTART;
+            case RESTART, STOP_FOR_COMMAND -> RequestKind.RESTART;
             case STOP -> RequestKind.STOP;
-            case STOP_FOR_COMMAND -> RequestKind.RESTART;
+
             case STOP_FOR_UPGRADE -> RequestKind.UPGRADE;
             case STOP_FOR_REBOOT -> RequestKind.REBOOT;
             case START -> RequestKind.START;
@@ -171,8 +169,7 @@ final class OperatorRequest {
     }
 
     private @Nullable String subject() {
-        OperationView first = operations.get(0);
-        return kindOf(first) == RequestKind.REBOOT ? null : first.subject();
+        return operations.get(0).subject();
     }
 
     private RequestOutcome outcome() {

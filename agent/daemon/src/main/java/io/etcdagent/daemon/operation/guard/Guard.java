@@ -156,9 +156,6 @@ public final class Guard {
     public GuardResponse decide(GuardRequest request, String requestedBy) {
         Job job = request.job();
         try {
-            if (isHookRunning()) {
-                return respond(job, new Ruling(Action.PASS, "The job belongs to an agent operation."));
-            }
             // A fresh observation of a broken cluster is slow, so one failed read confirms the last health check.
             Optional<Ruling> exemption = newPolicy(time.nanos(), health.latest().cluster())
                     .findExemption()
@@ -270,14 +267,6 @@ public final class Guard {
         } catch (CoordinationException e) {
             return LockStatus.unavailable(e.getMessage() + ".");
         }
-    }
-
-    /** Returns whether a hook is running. A hook may start or restart etcd, for example during a package upgrade. */
-    private boolean isHookRunning() {
-        return operations
-                .current()
-                .filter(operation -> operation.kind() == OperationKind.RESTART && operation.phase() == Phase.HOOK)
-                .isPresent();
     }
 
     /** Returns whether the local member serves or rejects a linearizable read within {@link #READ_TIMEOUT}. */

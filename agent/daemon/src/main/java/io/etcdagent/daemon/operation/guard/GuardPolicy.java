@@ -14,7 +14,6 @@ import io.etcdagent.daemon.observation.cluster.RemainingQuorum.Answer;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -206,9 +205,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
      * until the other services have stopped, so the other member's gates would not notice that it is going down.
      */
     private boolean mustAwait(Disruption record, Duration age, Job job) {
-        boolean outlastsLock = record.kind() == OperationKind.GUARD
-                || record.kind() == OperationKind.REBOOT_LOCK
-                || (record.kind() == OperationKind.RESTART && record.phase() == Phase.HOOK);
+        boolean outlastsLock = record.kind() == OperationKind.GUARD || record.kind() == OperationKind.REBOOT_LOCK;
         // The record of a member that stays up belongs to an agent that cannot remove it.
         boolean up = otherVoters().stream().anyMatch(voter -> isFor(record, voter.id()) && !isDown(cluster, voter));
         Duration timeout = up && record.kind() == OperationKind.GUARD ? RESTART_TIMEOUT : REBOOT_TIMEOUT;

@@ -24,7 +24,7 @@ import io.etcdagent.protocol.Phase;
 record EarlyStart(OperationRun run, OperationServices services, SafeStop stop) {
 
     /**
-     * Starts and verifies the member after a hook or a command. Any etcd that already runs is restarted, because no check
+     * Starts and verifies the member after a command. Any etcd that already runs is restarted, because no check
      * sees all that the work may have changed, such as a library.
      *
      * @param stopped the operation that has stopped etcd, whose options apply again

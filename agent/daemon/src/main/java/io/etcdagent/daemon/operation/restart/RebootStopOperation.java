@@ -9,7 +9,6 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
 import java.util.Optional;
 import org.slf4j.Logger;
@@ -52,11 +51,9 @@ public final class RebootStopOperation extends StopOperation {
             return Optional.empty();
         }
         try {
-            return services.hookRunner()
-                    .hooks()
-                    .skipReason(OperationRequest.REBOOT_IF_REQUIRED)
-                    .map(reason ->
-                            OperationResult.skipped(Notice.of(run.node().memberName() + " requires no reboot.")));
+            return services.rebootCheck().isRequired()
+                    ? Optional.empty()
+                    : Optional.of(OperationResult.skipped(Notice.of(run.node().memberName() + " requires no reboot.")));
         } catch (UnitException e) {
             return Optional.of(notRebooted(OperationAbortedException.failed(e)));
         }

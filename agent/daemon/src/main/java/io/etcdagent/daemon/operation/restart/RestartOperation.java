@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.operation.restart;
 
 import io.etcdagent.daemon.decision.preflight.PendingRestart;
-import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
@@ -14,16 +13,12 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Step;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 
-/** Stops etcd, runs an optional hook, starts etcd, and waits until the member is healthy. */
+/** Stops etcd, starts it, and waits until the member is healthy. */
 public final class RestartOperation extends Operation {
-
-    private final @Nullable String hook;
 
     public RestartOperation(OperationRun run, OperationServices services) {
         super(run, services);
-        this.hook = run.request().hook();
     }
 
     @Override
@@ -37,14 +32,8 @@ public final class RestartOperation extends Operation {
             stop.armRescueTimer(SafeStop.MAX_STOP_DELAY);
             run.enterPhase(Phase.STOP, "stopping etcd");
             stop.recheckAndCommit();
-            // Past the point of no return: etcd is started again even if the stop or the hook fails.
+            // Past the point of no return: etcd is started again even if the stop fails.
             Optional<String> failure = stop.stopEtcd();
-            if (failure.isEmpty() && hook != null) {
-                failure = services.hookRunner().run(run, hook);
-                if (failure.isEmpty()) {
-                    return new EarlyStart(run, services, stop).startAfterWork(run.checkpoint());
-                }
-            }
             return lifecycle.startAndVerify(run, failure.orElse(null));
         } catch (OperationAbortedException e) {
             return run.undo(e);
@@ -63,20 +52,9 @@ public final class RestartOperation extends Operation {
      * restart should proceed.
      */
     private Optional<OperationResult> findEarlyResult() {
-        if (run.request().ifRequired()) {
-            return skipUnlessPending();
-        }
-        if (hook == null) {
+        if (!run.request().ifRequired()) {
             return Optional.empty();
         }
-        try {
-            return services.hookRunner().hooks().skipReason(hook).map(RestartOperation::skipped);
-        } catch (UnitException e) {
-            return Optional.of(OperationAbortedException.failed(e).toResult(OperationKind.RESTART));
-        }
-    }
-
-    private Optional<OperationResult> skipUnlessPending() {
         PendingRestart pending = localEtcd.checkPendingRestart();
         if (pending.need() == PendingRestart.Need.REQUIRED) {
             run.reportProgress(pending.describe());

@@ -105,9 +105,7 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
         return Optional.ofNullable(answers.get(memberId))
                 .filter(answer -> asked.contains(memberId))
                 .filter(answer -> !(rollout.ifRequired() && (answer.restartSkipped() || answer.restartUnknown())))
-                .map(Answer::blocker)
-                .filter(blocker ->
-                        !(blocker.rebootSkipped() && OperationRequest.REBOOT_IF_REQUIRED.equals(rollout.hook())));
+                .map(Answer::blocker);
     }
 
     /** Selects among fixed sentences, because any client of etcd may have written the answer. */

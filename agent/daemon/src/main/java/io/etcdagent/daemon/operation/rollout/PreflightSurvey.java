@@ -18,12 +18,9 @@ import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.host.systemd.Hooks;
-import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.AgentView;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -43,7 +40,7 @@ import org.slf4j.LoggerFactory;
  * Has every agent run its preflight now, so that a rollout is not started only to pause halfway. The warnings in the
  * registrations cannot tell that, because they may be minutes old.
  *
- * <p>Unlike {@link HostChecks}, this needs no cluster key. A request has no parameters, so concurrent callers can share
+ * <p> A request has no parameters, so concurrent callers can share
  * the answers. An answer has only types and the names of settings, and cannot permit a stop: each member checks its
  * gates again in its turn.
  */
@@ -66,10 +63,9 @@ public final class PreflightSurvey {
      * @param kind the name of a {@link PreflightFinding.Kind}, perhaps of a later version
      * @param settings the flag names of the settings that it concerns
      * @param unsafe whether it cannot be overridden
-     * @param rebootSkipped whether the host is known to need no reboot
      */
     @Json
-    public record Blocker(String kind, List<String> settings, boolean unsafe, boolean rebootSkipped) {}
+    public record Blocker(String kind, List<String> settings, boolean unsafe) {}
 
     private static final int MAX_SETTINGS = 3;
 
@@ -97,7 +93,7 @@ public final class PreflightSurvey {
     private final Duration callTimeout;
     private final AgentRegistry registry;
     private final PreflightMonitor monitor;
-    private final Hooks hooks;
+
     private final Time time;
     private final AtomicBoolean requestChanged = new AtomicBoolean();
 
@@ -110,14 +106,13 @@ public final class PreflightSurvey {
             Duration callTimeout,
             AgentRegistry registry,
             PreflightMonitor monitor,
-            Hooks hooks,
             Time time) {
         this.etcd = etcd;
         this.keys = keys;
         this.callTimeout = callTimeout;
         this.registry = registry;
         this.monitor = monitor;
-        this.hooks = hooks;
+
         this.time = time;
     }
 
@@ -216,16 +211,7 @@ public final class PreflightSurvey {
                                 .filter(FieldRules::isId)
                                 .limit(MAX_SETTINGS)
                                 .toList(),
-                        !StartSafety.judge(report, Optional.empty()).safe(),
-                        isRebootSkipped()));
-    }
-
-    private boolean isRebootSkipped() {
-        try {
-            return hooks.skipReason(OperationRequest.REBOOT_IF_REQUIRED).isPresent();
-        } catch (UnitException e) {
-            return false;
-        }
+                        !StartSafety.judge(report, Optional.empty()).safe()));
     }
 
     /** Writes an answer unless etcd has it. The listener is also called whenever the watch is replaced. */

@@ -48,7 +48,6 @@ import org.jspecify.annotations.Nullable;
  *     first step
  * @param idempotencyKey identifies retries of the request on any node; null if the request had no key
  * @param window the {@link MaintenanceWindow}, or null if members may be stopped at any time
- * @param authorization proves that an operator started or resumed the rollout; null if it has no hook
  */
 @Json
 public record Rollout(
@@ -57,17 +56,7 @@ public record Rollout(
         List<String> excludedIds,
         @Nullable String invocationId,
         @Nullable IdempotencyKey idempotencyKey,
-        @Nullable String window,
-        @Nullable Authorization authorization) {
-
-    /**
-     * An operator's permission to run the hook once on each member. See {@link RolloutAuthorizer}.
-     *
-     * @param serial increases whenever a rollout in the cluster is started or resumed
-     * @param mac the hexadecimal HMAC of the serial number and the rollout's parameters
-     */
-    @Json
-    public record Authorization(long serial, String mac) {}
+        @Nullable String window) {
 
     /** The request digest of the rollouts that {@link DefragmentScheduler} starts. No API request has this digest. */
     static final String SCHEDULED_DIGEST = "scheduled";
@@ -76,10 +65,6 @@ public record Rollout(
 
     String id() {
         return view.id();
-    }
-
-    boolean hasHook() {
-        return view.hook() != null;
     }
 
     boolean isRunning() {
@@ -262,7 +247,7 @@ public record Rollout(
             }
         }
         RolloutView reconciled = view.toBuilder().notes(notes).members(members).build();
-        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window, authorization);
+        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window);
     }
 
     /**
@@ -373,11 +358,7 @@ public record Rollout(
     }
 
     Rollout withInvocationId(String newInvocationId) {
-        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, window, authorization);
-    }
-
-    Rollout withAuthorization(Authorization newAuthorization) {
-        return new Rollout(clusterId, view, excludedIds, invocationId, idempotencyKey, window, newAuthorization);
+        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, window);
     }
 
     Rollout withRevision(long revision) {
@@ -393,8 +374,7 @@ public record Rollout(
     }
 
     private Rollout withView(RolloutViewBuilder builder) {
-        return new Rollout(
-                clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window, authorization);
+        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window);
     }
 
     /** Returns a copy of the member in a new state. */

@@ -4,7 +4,6 @@ import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RequestKind;
 import io.etcdagent.protocol.RequestOutcome;
 import io.etcdagent.protocol.RolloutView;
@@ -145,10 +144,7 @@ public final class RolloutHistory {
 
     private static RequestKind kindOf(RolloutView rollout) {
         return switch (rollout.kind()) {
-            case RESTART ->
-                OperationRequest.isRebootHook(rollout.hook())
-                        ? RequestKind.ROLLING_REBOOT
-                        : RequestKind.ROLLING_RESTART;
+            case RESTART -> RequestKind.ROLLING_RESTART;
             case DEFRAGMENT -> RequestKind.ROLLING_DEFRAGMENT;
         };
     }

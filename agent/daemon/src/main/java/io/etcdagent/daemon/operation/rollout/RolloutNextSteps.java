@@ -1,9 +1,7 @@
 package io.etcdagent.daemon.operation.rollout;
 
 import io.etcdagent.daemon.decision.preflight.PendingRestart;
-import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.ControlAgent;
-import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -21,17 +19,12 @@ import java.util.Objects;
  * host.
  */
 final class RolloutNextSteps {
-    static final NextStep ABORT = NextStep.here("To abort the rollout", Call.of(Call.Kind.ABORT_ROLLOUT));
     static final NextStep START_AGENT = NextStep.here("To start the agent", ControlAgent.START);
     static final NextStep AGENT_LOG = NextStep.here("To read the agent's log", ControlAgent.LOG);
-    static final NextStep LIST_OPERATIONS = NextStep.here("To list the operations", Show.OPERATIONS);
-    static final NextStep HOOK_OUTPUT =
-            NextStep.here("To see the hook's output", new Shell("journalctl -u 'etcd-agent-hook@*'"));
 
     static final NextStep LAST_FAILURE = NextStep.here("To see how to start it", Show.LAST_FAILURE);
 
-    private static final List<NextStep> ALLOWED =
-            List.of(LAST_FAILURE, ABORT, START_AGENT, AGENT_LOG, LIST_OPERATIONS, HOOK_OUTPUT, PendingRestart.RELOAD);
+    private static final List<NextStep> ALLOWED = List.of(LAST_FAILURE, START_AGENT, AGENT_LOG, PendingRestart.RELOAD);
 
     private RolloutNextSteps() {}
 

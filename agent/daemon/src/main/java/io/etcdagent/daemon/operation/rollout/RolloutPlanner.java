@@ -11,7 +11,6 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
-import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
@@ -19,7 +18,6 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
-import io.etcdagent.daemon.operation.rollout.ClusterKey.UnusableKeyException;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Operate;
@@ -48,7 +46,6 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Function;
-import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -71,9 +68,7 @@ public final class RolloutPlanner {
     private final AgentRegistry registry;
     private final ClusterObserver observer;
     private final Function<OperationRequest, List<GateView>> stopGates;
-    private final Hooks hooks;
-    private final RolloutAuthorizer authorizer;
-    private final HostChecks hostChecks;
+
     private final PreflightSurvey survey;
     private final Spelling spelling;
     private final Time time;
@@ -83,9 +78,6 @@ public final class RolloutPlanner {
             AgentRegistry registry,
             ClusterObserver observer,
             Function<OperationRequest, List<GateView>> stopGates,
-            Hooks hooks,
-            RolloutAuthorizer authorizer,
-            HostChecks hostChecks,
             PreflightSurvey survey,
             Spelling spelling,
             Time time) {
@@ -93,9 +85,7 @@ public final class RolloutPlanner {
         this.registry = registry;
         this.observer = observer;
         this.stopGates = stopGates;
-        this.hooks = hooks;
-        this.authorizer = authorizer;
-        this.hostChecks = hostChecks;
+
         this.survey = survey;
         this.spelling = spelling;
         this.time = time;
@@ -128,7 +118,7 @@ public final class RolloutPlanner {
                 throw new RequestRefusedException(
                         Notice.of(rollout.view().kind().displayName() + " refused. Nothing was started."), failedGates);
             }
-            Optional<Rollout> created = store.create(authorizer.authorizeStart(rollout), pointerRevision);
+            Optional<Rollout> created = store.create(rollout, pointerRevision);
             if (created.isPresent()) {
                 return created.get();
             }
@@ -200,7 +190,6 @@ public final class RolloutPlanner {
                         time.now().truncatedTo(ChronoUnit.SECONDS).toString())
                 .notice(Notice.of(kind.displayName() + " " + id + " is running."))
                 .reason(Objects.requireNonNullElse(request.reason(), "").strip())
-                .hook(request.hook())
                 .ifRequired(request.ifRequired())
                 .settleMillis(
                         OperationRequest.settleTime(request.settleSeconds()).toMillis())
@@ -220,8 +209,7 @@ public final class RolloutPlanner {
                 excludedIds,
                 null,
                 key.orElse(null),
-                window.map(MaintenanceWindow::text).orElse(null),
-                null);
+                window.map(MaintenanceWindow::text).orElse(null));
     }
 
     /**
@@ -239,7 +227,6 @@ public final class RolloutPlanner {
         try {
             List<String> missing = awaitAgents(
                     learners.stream().map(learner -> learner.id().hex()).toList(),
-                    agent -> true,
                     time.after(LEARNER_REGISTRATION_TIMEOUT));
             return learners.stream()
                     .filter(learner -> missing.contains(learner.id().hex()))
@@ -368,8 +355,7 @@ public final class RolloutPlanner {
         Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
         Deadline deadline = time.after(timeout);
         List<RolloutMemberView> members = plan.view().membersInState(RolloutMemberState.PENDING);
-        GateView agentsPresent = checkAgentsPresent(cluster, members, deadline);
-        gates.add(agentsPresent);
+        gates.add(checkAgentsPresent(cluster, members, deadline));
         GateView ownPreflight = gates.stream()
                 .filter(gate -> gate.is(GateId.PREFLIGHT))
                 .findFirst()
@@ -381,19 +367,7 @@ public final class RolloutPlanner {
             boolean ask = kind == RolloutKind.RESTART && Gate.failed(gates).isEmpty();
             gates.addAll(position, checkPreflights(plan, cluster, ownPreflight, ask));
         }
-        String hook = plan.view().hook();
-        if (hook == null) {
-            return gates;
-        }
-        gates.add(checkHookRunnable(hooks, hook));
-        GateView clusterKey = checkClusterKey(members, agentsPresent, deadline);
-        gates.add(clusterKey);
-        gates.addAll(
-                clusterKey.passed()
-                        ? hostChecks.checkAll(members, Optional.empty(), hook, overrides, cluster)
-                        : List.of(
-                                GateView.fail(GateId.UPGRADE_CHECKED, "Cannot check the hosts without the cluster key.")
-                                        .withCause(GateId.CLUSTER_KEY)));
+
         return gates;
     }
 
@@ -472,7 +446,10 @@ public final class RolloutPlanner {
         }
         List<RolloutMemberView> missing;
         try {
-            missing = awaitAgentsOf(members, agent -> true, deadline);
+            List<String> ids =
+                    awaitAgents(members.stream().map(RolloutMemberView::id).toList(), deadline);
+            missing =
+                    members.stream().filter(member -> ids.contains(member.id())).toList();
         } catch (CoordinationException e) {
             return GateView.fail(GateId.ALL_AGENTS_RUNNING, e.getMessage(), CHECK_HEALTH);
         }
@@ -486,74 +463,26 @@ public final class RolloutPlanner {
                         NextStep.here("To list the running agents", Show.MEMBERS));
     }
 
-    /**
-     * Compares the local cluster key with those that the agents have registered. The registry is not authenticated, so
-     * this check serves only to detect misconfiguration early. Each agent verifies the rollout itself.
-     */
-    private GateView checkClusterKey(List<RolloutMemberView> members, GateView agentsPresent, Deadline deadline) {
-        try {
-            String keyId = authorizer.keySource().read().id();
-            if (!agentsPresent.passed()) {
-                return GateView.fail(GateId.CLUSTER_KEY, "Cannot compare the cluster keys of all agents.")
-                        .withCause(GateId.ALL_AGENTS_RUNNING);
-            }
-            List<RolloutMemberView> mismatched =
-                    awaitAgentsOf(members, agent -> keyId.equals(agent.clusterKeyId()), deadline);
-            return mismatched.isEmpty()
-                    ? GateView.pass(GateId.CLUSTER_KEY, "All agents have the same cluster key.")
-                    : GateView.fail(
-                            GateId.CLUSTER_KEY,
-                            "The cluster key is missing, unusable or different on " + labels(mismatched) + ".",
-                            ClusterKey.copyStep());
-        } catch (UnusableKeyException e) {
-            return GateView.fail(
-                    GateId.CLUSTER_KEY, e.notice().summary(), e.notice().next().toArray(NextStep[]::new));
-        } catch (CoordinationException e) {
-            return GateView.fail(GateId.CLUSTER_KEY, e.getMessage(), CHECK_HEALTH);
-        }
-    }
-
     private static String labels(List<RolloutMemberView> members) {
         return members.stream().map(Rollout::label).collect(Collectors.joining(", "));
     }
 
-    /** Like {@link #awaitAgents}, but returns the members. */
-    private List<RolloutMemberView> awaitAgentsOf(
-            List<RolloutMemberView> members, Predicate<AgentView> filter, Deadline deadline)
-            throws CoordinationException {
-        List<String> missing =
-                awaitAgents(members.stream().map(RolloutMemberView::id).toList(), filter, deadline);
-        return members.stream().filter(member -> missing.contains(member.id())).toList();
-    }
-
-    /** Waits until every member has a matching agent, and returns the IDs of those that have none at the deadline. */
-    private List<String> awaitAgents(List<String> memberIds, Predicate<AgentView> filter, Deadline deadline)
-            throws CoordinationException {
+    /** Waits until every member has an agent, and returns the IDs of those that have none at the deadline. */
+    private List<String> awaitAgents(List<String> memberIds, Deadline deadline) throws CoordinationException {
         try {
             return Poller.of(time, POLL_INTERVAL)
-                    .poll(deadline, () -> findMembersWithoutAgent(memberIds, filter), List::isEmpty);
+                    .poll(deadline, () -> findMembersWithoutAgent(memberIds), List::isEmpty);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return memberIds;
         }
     }
 
-    private List<String> findMembersWithoutAgent(List<String> memberIds, Predicate<AgentView> filter)
-            throws CoordinationException {
-        Set<String> registered = registry.agents().stream()
-                .filter(filter)
-                .map(AgentView::memberId)
-                .collect(Collectors.toSet());
-        return memberIds.stream().filter(id -> !registered.contains(id)).toList();
-    }
+    private List<String> findMembersWithoutAgent(List<String> memberIds) throws CoordinationException {
+        Set<String> registered =
+                registry.agents().stream().map(AgentView::memberId).collect(Collectors.toSet());
 
-    /** Checks the hook on this node. {@link HostChecks} asks the others. */
-    static GateView checkHookRunnable(Hooks hooks, String hook) {
-        Optional<String> blocker = hooks.blocker(hook);
-        return blocker.isEmpty()
-                ? GateView.pass(GateId.HOOK_RUNNABLE, "Hook '" + hook + "' can run on this node.")
-                : GateView.fail(GateId.HOOK_RUNNABLE, blocker.get())
-                        .withRemedy("Install the hook on every node. It must be executable and owned by root.");
+        return memberIds.stream().filter(id -> !registered.contains(id)).toList();
     }
 
     /** Checks for a dry run that no other rollout is active. An actual start relies on {@link RolloutStore#create}. */

@@ -14,6 +14,9 @@ import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.RolloutState;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -50,15 +53,17 @@ public final class RolloutStore {
     private final SharedState cache;
     private final Keys keys;
     private final Duration callTimeout;
+    private final Time time;
 
     /** The rollout that was parsed last, cached because an idle agent polls the same one every few seconds. */
     private volatile @Nullable ParsedRollout lastParsed;
 
-    public RolloutStore(EtcdFailover etcd, SharedState cache, Keys keys, Duration callTimeout) {
+    public RolloutStore(EtcdFailover etcd, SharedState cache, Keys keys, Duration callTimeout, Time time) {
         this.etcd = etcd;
         this.cache = cache;
         this.keys = keys;
         this.callTimeout = callTimeout;
+        this.time = time;
     }
 
     /** Throws if a key under {@link Keys#rollouts} is invalid. */
@@ -66,8 +71,12 @@ public final class RolloutStore {
         if (entry.key().equals(keys.currentRollout())) {
             POINTER_FORMAT.read(entry);
         } else {
-            FORMAT.read(entry);
+            read(entry);
         }
+    }
+
+    private static Rollout read(KeyValue entry) throws CoordinationException.UnsupportedFormatException {
+        return PreviousRolloutFormat.matches(entry) ? PreviousRolloutFormat.read(entry, FORMAT) : FORMAT.read(entry);
     }
 
     /** Registers a listener that is called, on any thread, whenever a rollout may have changed. */
@@ -92,8 +101,23 @@ public final class RolloutStore {
                 return Optional.empty();
             }
             String id = POINTER_FORMAT.read(pointer.get()).id();
-            return parse(source.get(keys.rollout(id), callTimeout));
+            Optional<KeyValue> stored = source.get(keys.rollout(id), callTimeout);
+            Optional<Rollout> rollout = parse(stored);
+            return rollout.filter(Rollout::isActive).isPresent()
+                            && PreviousRolloutFormat.needsRemovedFeature(stored.orElseThrow())
+                    ? Optional.of(abortUnsupported(rollout.orElseThrow()))
+                    : rollout;
         });
+    }
+
+    /** Ends a rollout that would become a plain restart at any hour if this agent went on with it, or wrote it back. */
+    private Rollout abortUnsupported(Rollout rollout) throws CoordinationException {
+        Notice notice =
+                Notice.of(rollout.title() + " was aborted: its hook or window needs etcd-agent 0.5.0 on every host.");
+        Rollout aborted = rollout.end(RolloutState.ABORTED, notice, time.timestamp());
+        return write(aborted)
+                .orElseThrow(() -> new CoordinationException(
+                        "Cannot abort " + rollout.id() + " yet, because it has just changed"));
     }
 
     /** Returns the rollout with the given ID, or empty if it is not among the recent ones. */
@@ -112,7 +136,7 @@ public final class RolloutStore {
         KeyValue key = stored.get();
         ParsedRollout parsed = lastParsed;
         if (parsed == null || !parsed.source().equals(key)) {
-            parsed = new ParsedRollout(key, FORMAT.read(key).withRevision(key.modRevision()));
+            parsed = new ParsedRollout(key, read(key).withRevision(key.modRevision()));
             lastParsed = parsed;
         }
         return Optional.of(parsed.rollout());

@@ -37,10 +37,7 @@ final class RolloutValidator {
         require("requestedBy", FieldRules.isLine(view.requestedBy(), MAX_REQUESTER_LENGTH));
         require("createdAt", FieldRules.isLine(view.createdAt()));
         require("endedAt", FieldRules.isLine(view.endedAt()));
-        require(
-                "hook",
-                FieldRules.isHookName(view.hook()) && (view.hook() == null || view.kind() != RolloutKind.DEFRAGMENT));
-        require("ifRequired", !view.ifRequired() || (view.hook() == null && view.kind() == RolloutKind.RESTART));
+        require("ifRequired", !view.ifRequired() || view.kind() == RolloutKind.RESTART);
         require(
                 "settleMillis",
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());

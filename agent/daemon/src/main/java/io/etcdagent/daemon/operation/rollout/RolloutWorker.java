@@ -13,7 +13,6 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
-import io.etcdagent.daemon.operation.rollout.AuthorizationLedger.Claim;
 import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.Action.Control;
@@ -58,10 +57,9 @@ final class RolloutWorker {
     private final Operations operations;
     private final LocalEtcd localEtcd;
     private final Coordination coordination;
-    private final RolloutAuthorizer authorizer;
 
     private final Duration verifyTimeout;
-    private final Duration hookTimeout;
+
     private final Duration gateTimeout;
     private final Runnable wakeUp;
     private final Time time;
@@ -71,9 +69,6 @@ final class RolloutWorker {
 
     /** The operation that this process started for the current step. */
     private @Nullable String operationId;
-
-    /** The rollout for which that operation was started, if it runs a hook. */
-    private @Nullable Rollout hookRollout;
 
     /** Whether this worker canceled that operation because the rollout was suspended. */
     private boolean canceled;
@@ -92,7 +87,6 @@ final class RolloutWorker {
             AgentRegistry registry,
             Operations operations,
             OperationServices services,
-            RolloutAuthorizer authorizer,
             Time time,
             Duration gateTimeout,
             Runnable wakeUp) {
@@ -101,55 +95,23 @@ final class RolloutWorker {
         this.operations = operations;
         this.localEtcd = services.localEtcd();
         this.coordination = services.coordination();
-        this.authorizer = authorizer;
 
         this.verifyTimeout = services.lifecycle().verifyTimeout();
-        this.hookTimeout = services.hookRunner().timeout();
+
         this.gateTimeout = gateTimeout;
         this.wakeUp = wakeUp;
         this.time = time;
         this.nextReconcile = time.after(Duration.ZERO);
-        this.stallDetector = new StallDetector(hookTimeout, time);
-    }
-
-    /**
-     * Updates the ledger and cancels a hook operation that is no longer authorized. Does not rely on the local member's
-     * entry in the rollout, which an etcd client could change to prevent the cancellation.
-     *
-     * @param current the current rollout of this cluster
-     */
-    void observe(Optional<Rollout> current) {
-        recordHookResult();
-        authorizer.observe(current);
-        Rollout rollout = hookRollout;
-        Optional<OperationEvents> events = findOperation();
-        if (rollout == null || events.isEmpty()) {
-            return;
-        }
-        if (authorizer.ledger().isValid(rollout.id())) {
-            cancelIfSuspended(rollout, events.get().view());
-        } else {
-            cancel(events.get().view(), rollout, "no longer running");
-        }
+        this.stallDetector = new StallDetector(time);
     }
 
     /** Cancels the current step if possible, because a rollout that cannot be read may have been paused or aborted. */
     void observeUnreadable() {
-        observe(Optional.empty());
+
         findOperation().ifPresent(events -> cancel(events.view(), "the rollout cannot be read"));
     }
 
-    private void recordHookResult() {
-        try {
-            if (authorizer.ledger().isAwaitingResult()) {
-                coordination.store().read().ifPresent(authorizer.ledger()::recordResult);
-            }
-        } catch (OperationStoreException e) {
-            log.debug("{}", e.getMessage());
-        }
-    }
-
-    /** Performs the next action, if one is due. The rollout must have just been read and passed to {@link #observe}. */
+    /** Performs the next action, if one is due. The rollout must have just been read . */
     void advance(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
         if (!rollout.isRunning()) {
             stallDetector.reset();
@@ -157,13 +119,7 @@ final class RolloutWorker {
         Rollout concluded = rollout.conclude(time.timestamp());
         Optional<RolloutMemberView> localMember = rollout.member(member);
         Optional<RolloutMemberView> nextMember = rollout.isRunning() ? rollout.nextMember(leader) : Optional.empty();
-        Optional<Notice> rejection = localMember
-                .filter(local -> rollout.isRunning() && local.state() != RolloutMemberState.SKIPPED)
-                .flatMap(local -> authorizer.findRejection(rollout, Rollout.label(local)));
-        if (rejection.isPresent()) {
-            log.warn("Rejected rollout {}: {}", rollout.id(), rejection.get().summary());
-            write(rollout.pauseAutomatically(rejection.get(), time.timestamp()));
-        } else if (!concluded.equals(rollout)) {
+        if (!concluded.equals(rollout)) {
             write(concluded);
         } else if (localMember.isPresent() && localMember.get().state() == RolloutMemberState.RUNNING) {
             continueStep(rollout, localMember.get());
@@ -241,9 +197,6 @@ final class RolloutWorker {
             report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }
-        if (!claimHook(rollout, localMember, invocationId.get())) {
-            return true;
-        }
         // Reset before the write, so that the previous operation is not mistaken for this step's operation.
         operationId = null;
         RolloutMemberView started =
@@ -256,40 +209,18 @@ final class RolloutWorker {
         return true;
     }
 
-    /** Claims the rollout's hook, if it has one. Returns false if the hook must not run, after reporting the reason. */
-    private boolean claimHook(Rollout rollout, RolloutMemberView localMember, String invocationId)
-            throws CoordinationException {
-        // The new operation will overwrite the checkpoint that shows the result of the previous one.
-        recordHookResult();
-        String hook = rollout.view().hook();
-        Claim claim = hook == null ? Claim.GRANTED : authorizer.ledger().claimHook(hook, invocationId);
-        String outcome = switch (claim) {
-            case GRANTED -> null;
-            case ALREADY_SUCCEEDED -> "has already succeeded on this member.";
-            case ALREADY_USED -> "may already have run on this member. It is repeated only if the rollout is resumed.";
-            case NOT_RECORDED -> "was not run, because the agent cannot write to its state directory.";
-        };
-        if (outcome != null) {
-            RolloutMemberState state =
-                    claim == Claim.ALREADY_SUCCEEDED ? RolloutMemberState.SUCCEEDED : RolloutMemberState.FAILED;
-            report(rollout, localMember, state, Notice.of("Hook '" + hook + "' " + outcome));
-        }
-        return claim == Claim.GRANTED;
-    }
-
     private void submitOperation(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         OperationRequest request = OperationRequest.of(rollout.view().kind().operation())
                 .withRequestId(rollout.id())
                 .withReason(rollout.view().reason())
                 .withSettleSeconds(rollout.view().settleMillis() / 1000.0)
-                .withHook(rollout.view().hook())
                 .withOverrides(rollout.view().overrides())
                 .withIfRequired(rollout.view().ifRequired());
         String requestedBy = rollout.unverifiedRequester();
         try {
             OperationView view = operations.submit(request, requestedBy, gateTimeout, Optional.empty());
             operationId = view.id();
-            hookRollout = rollout.hasHook() ? rollout : null;
+
             canceled = false;
             operations.events(view.id()).subscribe(event -> wakeUp.run());
         } catch (RequestRefusedException e) {
@@ -389,9 +320,7 @@ final class RolloutWorker {
     /** Waits for the work that a previous agent process left pending, and fails the member on timeout. */
     private void awaitPendingWork(Rollout rollout, RolloutMemberView localMember, Notice blocker)
             throws CoordinationException {
-        Duration timeout = verifyTimeout
-                .plusMillis(rollout.view().settleMillis())
-                .plus(rollout.view().hook() == null ? Duration.ZERO : hookTimeout);
+        Duration timeout = verifyTimeout.plusMillis(rollout.view().settleMillis());
         if (pendingWorkDeadline == null) {
             pendingWorkDeadline = time.after(timeout);
         }
@@ -412,17 +341,7 @@ final class RolloutWorker {
     /** Reports the result of a step that was interrupted by an agent restart. */
     private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         OperationOutcome outcome = readOutcome(rollout);
-        String hook = rollout.view().hook();
         String label = Rollout.label(localMember);
-        if (hook != null && (outcome == OperationOutcome.RESTARTED || outcome == OperationOutcome.UNKNOWN)) {
-            // Do not repeat the hook, because a host that loses its state directory on every boot would reboot forever.
-            Notice notice = Notice.of("The result of hook '" + hook + "' is unknown, because both " + label
-                            + " and its agent were restarted.")
-                    .withNext(RolloutNextSteps.LIST_OPERATIONS)
-                    .withNext(RolloutNextSteps.HOOK_OUTPUT);
-            report(rollout, localMember, RolloutMemberState.FAILED, notice);
-            return;
-        }
         Optional<OperationView> lostServices = operations.list().stream()
                 .filter(operation -> rollout.id().equals(operation.requestId()) && operation.stoppedServices() != null)
                 .findFirst();

@@ -58,8 +58,7 @@ public final class Rollouts implements AutoCloseable {
 
     private final RolloutStore store;
     private final RolloutPlanner planner;
-    private final RolloutAuthorizer authorizer;
-    private final HostChecks hostChecks;
+
     private final PreflightSurvey survey;
 
     private final RolloutHistory localHistory;
@@ -92,12 +91,9 @@ public final class Rollouts implements AutoCloseable {
             Time time,
             EndedRollouts endedRollouts,
             RolloutHistory localHistory,
-            RolloutAuthorizer authorizer,
-            HostChecks hostChecks,
             PreflightSurvey survey,
             Duration gateTimeout) {
-        this.authorizer = authorizer;
-        this.hostChecks = hostChecks;
+
         this.survey = survey;
 
         this.endedRollouts = endedRollouts;
@@ -111,16 +107,12 @@ public final class Rollouts implements AutoCloseable {
                 registry,
                 services.observer(),
                 request -> operations.withPlan(services.gates().dryRun(request)),
-                services.hookRunner().hooks(),
-                authorizer,
-                hostChecks,
                 survey,
                 services.localEtcd().spelling(),
                 time);
-        this.worker =
-                new RolloutWorker(store, registry, operations, services, authorizer, time, gateTimeout, loop::wake);
+        this.worker = new RolloutWorker(store, registry, operations, services, time, gateTimeout, loop::wake);
         store.addListener(loop::wake);
-        hostChecks.addListener(loop::wake);
+
         survey.addListener(loop::wake);
     }
 
@@ -167,15 +159,9 @@ public final class Rollouts implements AutoCloseable {
                 Rollout updated = rollout.transitionTo(target, requester, reason, time.timestamp());
                 if (updated.isRunning() && !rollout.isRunning()) {
                     planner.checkResume(updated);
-                    updated = authorizer.authorizeResume(updated);
                 }
                 Optional<Rollout> written = updated.equals(rollout) ? Optional.of(rollout) : store.write(updated);
                 if (written.isPresent()) {
-                    if (target != RolloutState.RUNNING) {
-                        // Do not wait for the next poll, because an etcd client could revert the change in the
-                        // meantime.
-                        authorizer.observe(written);
-                    }
                     return onChanged(written.get());
                 }
                 id = Optional.of(rollout.id());
@@ -330,14 +316,12 @@ public final class Rollouts implements AutoCloseable {
 
     private Duration poll() {
         Optional<LocalNode> local = node.get();
-        local.ifPresent(localNode -> hostChecks.respond(localNode.member()));
+
         local.ifPresent(localNode -> survey.respond(localNode.member()));
         try {
             Optional<Rollout> rollout = store.currentCached();
-            // Use the cached value only if the rollout is idle. Also bypass the cache while an authorization is valid,
-            // because a stale value would suspend it.
-            if ((rollout.isPresent() && !rollout.get().view().isIdle())
-                    || !authorizer.ledger().isSuspended()) {
+            // Use the cached value only if the rollout is idle.
+            if (rollout.isPresent() && !rollout.get().view().isIdle()) {
                 rollout = store.current();
             }
             process(rollout, local);
@@ -360,7 +344,6 @@ public final class Rollouts implements AutoCloseable {
 
     /** Publishes and advances the rollout. Acts on state, not on events, so a missed event costs one poll interval. */
     private void process(Optional<Rollout> current, Optional<LocalNode> local) throws CoordinationException {
-        local.ifPresent(localNode -> worker.observe(current.filter(rollout -> rollout.belongsTo(localNode.cluster()))));
         local.ifPresent(localNode -> record(current, localNode.cluster()));
         if (current.isEmpty()) {
             subscribers.clear();

@@ -1,14 +1,10 @@
 package io.etcdagent.daemon.operation.rollout;
 
-import io.etcdagent.daemon.etcd.coordination.PhaseRules;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
@@ -27,13 +23,12 @@ final class StallDetector {
 
     private record StepState(String rolloutId, String memberId, RolloutMemberState state) {}
 
-    private final Duration rebootTimeout;
     private final Time time;
     private Deadline deadline;
     private @Nullable StepState lastState;
 
-    StallDetector(Duration rebootTimeout, Time time) {
-        this.rebootTimeout = rebootTimeout;
+    StallDetector(Time time) {
+
         this.time = time;
         this.deadline = time.after(STALL_TIMEOUT);
     }
@@ -57,17 +52,15 @@ final class StallDetector {
                 .filter(candidate -> candidate.memberId().equals(member.id()))
                 .findFirst();
         boolean inProgress = agent.isPresent() && member.state() == RolloutMemberState.RUNNING;
-        boolean rebooting = isRebooting(rollout, member);
         StepState state = new StepState(rollout.id(), member.id(), member.state());
         if (inProgress || !state.equals(lastState)) {
             lastState = state;
-            deadline = time.after(rebooting ? rebootTimeout : STALL_TIMEOUT);
+            deadline = time.after(STALL_TIMEOUT);
         }
         if (!deadline.isExpired()) {
             return rollout;
         }
-        Notice cause =
-                agent.isPresent() ? describeIdleAgent(member, agent.get()) : describeMissingAgent(member, rebooting);
+        Notice cause = agent.isPresent() ? describeIdleAgent(member, agent.get()) : describeMissingAgent(member);
         return rollout.pauseAutomatically(cause, time.timestamp());
     }
 
@@ -80,20 +73,8 @@ final class StallDetector {
                 : Rollout.withMemberDetails(notice, List.of(member));
     }
 
-    private Notice describeMissingAgent(RolloutMemberView member, boolean rebooting) {
-        return rebooting
-                ? Notice.of(Rollout.label(member) + " did not return from its reboot within "
-                                + Durations.format(rebootTimeout) + ".")
-                        .withDetail("Check the console of its host.")
-                : Notice.of(Rollout.label(member) + " has no running agent.")
-                        .withNext(RolloutNextSteps.START_AGENT.on(member.name()));
-    }
-
-    /** Returns whether the member's host is rebooting or about to reboot. */
-    private static boolean isRebooting(Rollout rollout, RolloutMemberView member) {
-        Phase phase = member.phase();
-        return OperationRequest.isRebootHook(rollout.view().hook())
-                && phase != null
-                && PhaseRules.mayHaveStoppedEtcd(OperationKind.RESTART, phase);
+    private static Notice describeMissingAgent(RolloutMemberView member) {
+        return Notice.of(Rollout.label(member) + " has no running agent.")
+                .withNext(RolloutNextSteps.START_AGENT.on(member.name()));
     }
 }

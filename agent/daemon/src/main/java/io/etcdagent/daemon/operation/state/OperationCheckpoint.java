@@ -29,7 +29,6 @@ import org.jspecify.annotations.Nullable;
  * @param bootId the boot during which the operation started, if known
  * @param overrides the soft gates that the request overrides
  * @param acceptLoss the members whose data the request gives up
- * @param hook the hook to run while etcd is down
  * @param replacement the plan of a recovery that is past its point of no return
  * @param join the plan of a join
  * @param oldDataRedundant whether the cluster is known to have every write in the data that is being replaced
@@ -57,7 +56,7 @@ public record OperationCheckpoint(
         long settleMillis,
         List<String> overrides,
         @Nullable List<String> acceptLoss,
-        @Nullable String hook,
+
         String reason,
         String requestedBy,
         String startedAt,
@@ -121,7 +120,6 @@ public record OperationCheckpoint(
                 OperationRequest.settleTime(request.settleSeconds()).toMillis(),
                 Objects.requireNonNullElse(request.overrides(), List.of()),
                 request.acceptLoss(),
-                request.hook(),
                 Objects.requireNonNullElse(request.reason(), "").strip(),
                 requestedBy,
                 startedAt,
@@ -145,7 +143,6 @@ public record OperationCheckpoint(
     OperationCheckpoint migrate() {
         return toBuilder()
                 .kind(kind == OperationKind.STOP && acceptLoss != null ? OperationKind.STOP_FOR_REBUILD : kind)
-                .phase(phase.fromRecorded(kind))
                 .previous(previous == null ? null : previous.migrate())
                 .build();
     }
@@ -228,16 +225,6 @@ public record OperationCheckpoint(
     /** Returns whether this is a stop that is still in effect, and the request is the next step of the same caller. */
     public boolean isContinuedBy(OperationRequest request) {
         return needsExplicitStart() && requestId != null && requestId.equals(request.requestId());
-    }
-
-    /** Returns whether the operation is complete once its member is healthy after a boot. */
-    public boolean endsWithBoot() {
-        return OperationRequest.isRebootHook(hook) || kind.endsWithBoot();
-    }
-
-    /** Returns whether the operation has a hook after which etcd may go on running, unlike after a reboot. */
-    public boolean hasWorkHook() {
-        return hook != null && !OperationRequest.isRebootHook(hook);
     }
 
     public boolean isRunning() {

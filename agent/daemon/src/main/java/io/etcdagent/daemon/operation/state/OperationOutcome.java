@@ -7,18 +7,18 @@ import io.etcdagent.protocol.WireEnum;
  * rollout get the same answer after an agent restart.
  */
 public enum OperationOutcome implements WireEnum {
-    /** The operation has left the member as it was, and has run no hook. */
+    /** The operation has left the member as it was. */
     NO_EFFECT,
 
-    /** A restart has stopped etcd, and the member is healthy again. Its hook, if any, is not known to have succeeded. */
+    /** A restart has stopped etcd, and the member is healthy again.  */
     RESTARTED,
 
-    /** The operation has succeeded, including its hook. */
+    /** The operation has succeeded. */
     COMPLETED,
 
     /** etcd is running again, but has failed a start gate for good, for example because it has older data. */
     FAILED_VERIFICATION,
 
-    /** The operation may have affected the member, and may have run its hook. */
+    /** The operation may have affected the member. */
     UNKNOWN
 }

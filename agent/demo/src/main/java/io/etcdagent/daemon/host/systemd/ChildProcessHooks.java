@@ -3,8 +3,6 @@ package io.etcdagent.daemon.host.systemd;
 import io.etcdagent.daemon.host.systemd.DetachedProcesses.ProcessRef;
 import io.etcdagent.datadir.files.CurrentUser;
 import java.io.IOException;
-import java.io.RandomAccessFile;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -15,8 +13,6 @@ import java.util.Set;
 
 /** Runs hooks as child processes of the agent, for tests and the quickstart. See {@link ChildProcessUnit}. */
 public final class ChildProcessHooks implements Hooks {
-
-    private static final int MAX_READ_BYTES = 64 << 10;
 
     private final HookDirectory hookDirectory;
     private final DetachedProcesses processes;
@@ -41,13 +37,8 @@ public final class ChildProcessHooks implements Hooks {
     }
 
     @Override
-    public Optional<String> blocker(String name) {
-        return hookDirectory.blocker(name);
-    }
-
-    @Override
     public RunningHook start(String name) throws UnitException {
-        Optional<String> blocker = blocker(name);
+        Optional<String> blocker = hookDirectory.blocker(name);
         if (blocker.isPresent()) {
             throw new UnitException(blocker.get());
         }
@@ -59,79 +50,38 @@ public final class ChildProcessHooks implements Hooks {
             }
             Files.deleteIfExists(output);
             Path file = hookDirectory.directory().resolve(name);
-            return new ChildProcessHook(name, Optional.of(processes.start(file, Path.of("/"), Map.of(), output)));
+            return new ChildProcessHook(name, processes.start(file, Path.of("/"), Map.of(), output));
         } catch (IOException e) {
             throw new UnitException("Cannot start hook " + name + ": " + e.getMessage(), e);
         }
     }
 
-    /** {@inheritDoc} A hook that has exited is not found, because only its parent gets the exit status. */
-    @Override
-    public Optional<RunningHook> findRunning(String name) throws UnitException {
-        RunningHook hook = new ChildProcessHook(name, Optional.empty());
-        return hook.result().isPresent() ? Optional.empty() : Optional.of(hook);
-    }
-
     private final class ChildProcessHook implements RunningHook {
 
         private final String name;
-        private final Optional<ProcessRef> child;
-        private long position;
+        private final ProcessRef child;
 
-        /** Creates a handle. {@code child} is empty if a previous agent process started the hook. */
-        ChildProcessHook(String name, Optional<ProcessRef> child) {
+        ChildProcessHook(String name, ProcessRef child) {
             this.name = name;
             this.child = child;
         }
 
         @Override
-        public String name() {
-            return name;
-        }
-
-        /** {@inheritDoc} An incomplete line is withheld until it is complete or the hook has exited. */
-        @Override
-        public List<String> readNewLines() throws UnitException {
-            boolean finished = result().isPresent();
-            try (RandomAccessFile file = new RandomAccessFile(output.toFile(), "r")) {
-                file.seek(position);
-                byte[] bytes = new byte[MAX_READ_BYTES];
-                int length = Math.max(0, file.read(bytes));
-                int completeLinesLength = length;
-                while (completeLinesLength > 0 && bytes[completeLinesLength - 1] != '\n') {
-                    completeLinesLength--;
-                }
-                boolean includePartialLine = length < MAX_READ_BYTES ? finished : completeLinesLength == 0;
-                int consumed = includePartialLine ? length : completeLinesLength;
-                position += consumed;
-                return new String(bytes, 0, consumed, StandardCharsets.UTF_8)
-                        .lines()
-                        .map(Hooks::sanitize)
-                        .toList();
-            } catch (IOException e) {
-                throw new UnitException(
-                        "Cannot read the output of hook " + name + " from " + output + ": " + e.getMessage(), e);
-            }
-        }
-
-        @Override
         public Optional<HookResult> result() throws UnitException {
             try {
-                if (child.isPresent()
-                        ? child.get().isRunning()
-                        : !processes.findRunning().isEmpty()) {
+                if (child.isRunning()) {
                     return Optional.empty();
                 }
             } catch (IOException e) {
                 throw new UnitException(
                         "Cannot determine whether hook " + name + " is still running: " + e.getMessage(), e);
             }
-            int exitStatus = child.flatMap(ProcessRef::exitStatus).orElse(-1);
+            int exitStatus = child.exitStatus().orElse(-1);
             if (exitStatus == 0) {
                 return Optional.of(new HookResult(true, "exit status 0"));
             }
             String description = exitStatus < 0
-                    ? "exit status unknown because the agent was restarted"
+                    ? "exit status unknown"
                     : "exit status " + exitStatus
                             + (exitStatus > 128 ? ", killed by signal " + (exitStatus - 128) : "");
             return Optional.of(new HookResult(false, description + " (output: " + output + ")"));
@@ -140,7 +90,7 @@ public final class ChildProcessHooks implements Hooks {
         @Override
         public void stop(Duration timeout) throws UnitException {
             try {
-                processes.terminate(child, timeout);
+                processes.terminate(Optional.of(child), timeout);
             } catch (IOException e) {
                 throw new UnitException("Cannot stop hook " + name + ": " + e.getMessage(), e);
             }
