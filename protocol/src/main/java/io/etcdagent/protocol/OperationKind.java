@@ -73,7 +73,7 @@ public enum OperationKind implements WireEnum {
     GUARD("Guarded stop", Set.of(AWAITS_START), Set.of(), Set.of()),
 
     /** Rewrites the database file without its free pages. etcd keeps running but does not respond. */
-    DEFRAGMENT("Defragmentation", Set.of(LEAVES_ETCD_RUNNING), Set.of(), Set.of(ALLOW_OUTAGE)),
+    DEFRAGMENT("Defragmentation", Set.of(LEAVES_ETCD_RUNNING), Set.of(), Set.of(IF_REQUIRED, ALLOW_OUTAGE)),
 
     /** Replaces the failed local member with a new one that replicates its data from the other members. */
     RECOVER("Recovery", Set.of(STOPS_ETCD, CREATES_MEMBER), Set.of(), Set.of(ACCEPT_LOSS)),

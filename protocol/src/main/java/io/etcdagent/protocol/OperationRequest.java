@@ -12,7 +12,8 @@ import org.jspecify.annotations.Nullable;
  *
  * @param reason a one-line reason that is shown to other operators
  * @param ifRequired whether to skip the restart unless etcd's binary, settings or CA files have changed since it
- *     started, or a stop for a reboot unless the host requires one
+ *     started, a stop for a reboot unless the host requires one, or a defragmentation unless it would free half
+ * of the file and 100 MiB
  * @param settleSeconds how long the start gates must pass continuously. Defaults to 2
  * @param dryRun whether to check the gates without running the operation
  * @param allowOutage whether to accept an outage of a one- or two-member cluster

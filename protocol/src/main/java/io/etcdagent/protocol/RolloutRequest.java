@@ -12,7 +12,6 @@ import org.jspecify.annotations.Nullable;
  * @param members the member names or hexadecimal IDs. Defaults to all voters and, except for a defragmentation, the
  *     learners that have a running agent
  * @param dryRun whether to plan the rollout and check the gates without starting it
- * @param window the maintenance window, such as {@code Sat 02:00-05:00}. No member is stopped outside the window
  * @param overrides the soft gates to override on every member. Only {@code preflight} is allowed
  */
 @Json
@@ -27,7 +26,7 @@ public record RolloutRequest(
         @Nullable List<String> members,
 
         boolean dryRun,
-        @Nullable String window,
+
         @Nullable List<String> overrides)
         implements RolloutRequestBuilder.With {
 

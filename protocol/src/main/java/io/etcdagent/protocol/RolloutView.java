@@ -12,7 +12,7 @@ import org.jspecify.annotations.Nullable;
  * RolloutRequest} for the options.
  *
  * @param pause the details of the pause, or null unless the rollout is paused
- * @param notes notes on the upgrade, the maintenance window and membership changes since the start
+ * @param notes notes on the members that are left out, and on membership changes since the start
  * @param gates for a dry run, the current result of every gate
  * @param members the members in their currently planned order
  * @param revision the etcd revision of the latest change, which is monotonic across agents. 0 for a dry run
@@ -39,7 +39,6 @@ public record RolloutView(
         boolean ifRequired,
         long settleMillis,
 
-        @Nullable String window,
         @Nullable List<String> overrides,
         @Nullable RolloutPause pause,
         List<String> notes,
@@ -165,7 +164,6 @@ public record RolloutView(
                     view.endedAt(),
                     view.ifRequired(),
                     view.settleMillis(),
-                    view.window(),
                     view.overrides(),
                     view.pause(),
                     view.notes(),

@@ -105,7 +105,6 @@ import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
 import io.etcdagent.daemon.operation.replace.Uploads;
-import io.etcdagent.daemon.operation.rollout.DefragmentScheduler;
 import io.etcdagent.daemon.operation.rollout.EndedRollouts;
 import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
 import io.etcdagent.daemon.operation.rollout.RolloutHistory;
@@ -190,7 +189,6 @@ public final class Agent implements AutoCloseable {
     private final FindingExchange findings;
     private final Guard guard;
     private final Rollouts rollouts;
-    private final Optional<DefragmentScheduler> defragmentScheduler;
 
     // API
     private final LocalChecks localChecks;
@@ -269,8 +267,6 @@ public final class Agent implements AutoCloseable {
         findings = new FindingExchange(cluster.sharedState(), keys, registry, time);
         guard = new Guard(services, cluster.health(), operations, time);
         rollouts = newRollouts();
-        defragmentScheduler = config.defragmentWindow()
-                .map(window -> new DefragmentScheduler(window, rollouts, cluster::latestView, time));
 
         // Exiting during an operation would force the next agent process to resume it.
         selfRestart = new SelfRestart(
@@ -303,7 +299,7 @@ public final class Agent implements AutoCloseable {
         operations.start();
         registry.start();
         rollouts.start();
-        defragmentScheduler.ifPresent(DefragmentScheduler::start);
+
         // These write to etcd under the registry's lease.
         diskSpace.start();
         findings.start();
@@ -313,7 +309,7 @@ public final class Agent implements AutoCloseable {
     /** Stops all components, even after a partial start. Does not stop etcd. */
     @Override
     public void close() {
-        defragmentScheduler.ifPresent(DefragmentScheduler::close);
+
         rollouts.close();
         // An operation may still have to start etcd, so it must not wait for a backup on a hung disk.
         operations.close();

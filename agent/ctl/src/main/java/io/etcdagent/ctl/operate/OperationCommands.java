@@ -212,7 +212,7 @@ public final class OperationCommands {
             description = {
                 "Shrink the database file by releasing unused space",
                 "The member is unresponsive while etcd rewrites the file, so the same lock and gates apply as for a"
-                        + " restart. To see whether it is needed, run 'etcd-agentctl prefixes'.",
+                        + " restart. To see whether it is needed, run 'etcd-agentctl prefixes'. For a schedule, enable etcd-agent-defragment.timer.",
                 "A list in --host selects the listed members. In a cluster of one or two members, use --allow-outage on each host instead."
             },
             footer = {
@@ -223,6 +223,11 @@ public final class OperationCommands {
 
         @Option(names = "--cluster", description = "Defragment all members, one at a time")
         private boolean cluster;
+
+        @Option(
+                names = "--if-required",
+                description = "Skip a member unless its file would shrink by at least half and by 100 MiB")
+        private boolean ifRequired;
 
         @Option(
                 names = {"-y", "--yes"},
@@ -237,7 +242,7 @@ public final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request = request(OperationKind.DEFRAGMENT);
+            OperationRequest request = request(OperationKind.DEFRAGMENT).withIfRequired(ifRequired);
             if (cluster) {
                 return RolloutCommands.start(
                         ctl, RolloutCommands.toRollout(RolloutKind.DEFRAGMENT, request), yes, /* detach= */ false);

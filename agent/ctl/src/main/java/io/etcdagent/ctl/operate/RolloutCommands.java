@@ -26,6 +26,7 @@ import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
@@ -344,6 +345,9 @@ public final class RolloutCommands {
         if (!confirmed) {
             ctl.requireInteractive();
             RolloutView plan = submit(ctl, request.withDryRun(true));
+            if (plan.membersInState(RolloutMemberState.PENDING).isEmpty()) {
+                return showPlan(ctl, plan, /* prompting= */ false);
+            }
             if (showPlan(ctl, plan, /* prompting= */ true) != ExitCode.OK) {
                 return ExitCode.REFUSED;
             }
@@ -352,6 +356,9 @@ public final class RolloutCommands {
             }
         }
         RolloutView initialState = submit(ctl, request);
+        if (initialState.state() == RolloutState.SUCCEEDED) {
+            return ctl.print(initialState, RolloutFormatter::formatSummary);
+        }
         return detach ? show(ctl, initialState) : watch(ctl, initialState, /* asStream= */ false);
     }
 

@@ -176,7 +176,9 @@ public final class RolloutFormatter {
                 .map(member -> formatShortName(plan, member))
                 .toList();
         return Text.question(
-                plan.kind() == RolloutKind.DEFRAGMENT ? "Defragment" : "Restart", names, plan.ifRequired());
+                plan.kind() == RolloutKind.DEFRAGMENT ? "Defragment" : "Restart",
+                names,
+                plan.ifRequired() && plan.kind() == RolloutKind.RESTART);
     }
 
     /** Formats the result of a watched rollout. */
@@ -368,7 +370,7 @@ public final class RolloutFormatter {
         Stream.ofNullable(rollout.overrides())
                 .flatMap(List::stream)
                 .forEach(gate -> command.addOption("--override", gate));
-        return command.addOption("--window", rollout.window()).addOption("--reason", rollout.reason());
+        return command.addOption("--reason", rollout.reason());
     }
 
     /** Returns the member's name, with its ID only if the name does not identify it. */

@@ -184,9 +184,7 @@ final class HealthScreen {
             return List.of();
         }
         if (rollout != null && rollout.state() == RolloutState.RUNNING) {
-            return wrap(
-                    "In progress: ",
-                    rollout.describeProgress() + prefixed(", only in the window ", rollout.window()) + ".");
+            return wrap("In progress: ", rollout.describeProgress() + ".");
         }
         return operation == null
                 ? List.of()

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.observation.resources.Check;
-import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.file.Path;
@@ -24,7 +23,6 @@ import java.util.logging.Level;
  * @param endpoint the client URL of the local member
  * @param tls empty for plaintext connections
  * @param login the credentials for etcd authentication; if empty, the common name of the client certificate is the user
- * @param defragmentWindow when the agents may defragment members automatically; empty if that is disabled
  * @param metricsAddress the loopback address that serves metrics without TLS, if any
  * @param thresholds the thresholds of the enabled health checks
  * @param member the discovered configuration of the local member, if any
@@ -41,7 +39,7 @@ public record AgentConfig(
         Duration verifyTimeout,
 
         Backups.BackupConfig backups,
-        Optional<MaintenanceWindow> defragmentWindow,
+
         Optional<InetSocketAddress> metricsAddress,
         Level logLevel,
         Optional<TlsListener.Settings> tlsListener,

@@ -11,7 +11,6 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.observation.resources.Check;
-import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetAddress;
@@ -19,7 +18,6 @@ import java.net.InetSocketAddress;
 import java.net.URI;
 import java.net.UnknownHostException;
 import java.nio.file.Path;
-import java.time.DateTimeException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -82,10 +80,6 @@ final class ConfigParser {
                 seconds(Setting.HEALTH_INTERVAL),
                 seconds(Setting.VERIFY_TIMEOUT),
                 backups(),
-                parseOptional(
-                        Setting.DEFRAGMENT_WINDOW,
-                        ConfigParser::parseWindow,
-                        "a window such as 'Sun 02:00-05:00' or '02:00-05:00 Europe/Berlin'"),
                 parseOptional(
                         Setting.METRICS_LISTEN,
                         ConfigParser::parseLoopbackAddress,
@@ -208,14 +202,6 @@ final class ConfigParser {
         String[] parts = text.split(",", -1);
         require(parts.length == 2 && parts[0].strip().matches("[1-9]\\d{0,3}"), text);
         return new BackupFiles.Retention(Integer.parseInt(parts[0].strip()), parseBackupPeriod(parts[1]));
-    }
-
-    private static MaintenanceWindow parseWindow(String text) {
-        try {
-            return MaintenanceWindow.parse(text);
-        } catch (DateTimeException e) {
-            throw new IllegalArgumentException(text, e);
-        }
     }
 
     /** Parses a period of at least a minute. Requires a unit, because a plain number is unlikely to mean seconds. */

@@ -11,8 +11,11 @@ import java.util.Map;
 final class ObsoleteSettings {
 
     /** What takes the place of each variable, as a sentence without its period. */
-    private static final Map<String, String> REPLACEMENTS =
-            Map.of("ETCD_AGENT_HOOK_TIMEOUT", "The command of 'rolling-restart -- COMMAND' has no time limit");
+    private static final Map<String, String> REPLACEMENTS = Map.of(
+            "ETCD_AGENT_HOOK_TIMEOUT",
+            "The command of 'rolling-restart -- COMMAND' has no time limit",
+            "ETCD_AGENT_DEFRAGMENT_WINDOW",
+            "Nothing is defragmented on a schedule until you enable etcd-agent-defragment.timer");
 
     private ObsoleteSettings() {}
 

@@ -28,10 +28,6 @@ public enum Setting {
             "4,2d",
             "Backup retention, as COUNT,AGE. The latest COUNT backups and all backups newer than AGE are kept."
                     + " The others are deleted after each successful backup."),
-    DEFRAGMENT_WINDOW(
-            "",
-            "Maintenance window for automatic defragmentation, such as 'Sun 02:00-05:00'. In this window, the agents"
-                    + " defragment each member whose database file would shrink by at least half and by at least 100 MiB."),
     LISTEN("", "Address for remote API access over mutual TLS, such as 10.0.0.1:2390 or [::]:2390."),
     LISTEN_CERT("", "Server certificate chain of the TLS listener (PEM). Reloaded when it changes."),
     LISTEN_KEY("", "Private key of the server certificate (PEM)."),
@@ -96,7 +92,7 @@ public enum Setting {
             case ENDPOINT, CACERT, CERT, KEY -> "Default: discovered from etcd's configuration";
             case BACKUP_INTERVAL -> "Default: no scheduled backups, and a warning";
             case BACKUP_DIR -> "Default: " + STATE_DIR.defaultValue + "/backups";
-            case DEFRAGMENT_WINDOW, LISTEN, METRICS_LISTEN -> "Default: disabled";
+            case LISTEN, METRICS_LISTEN -> "Default: disabled";
             default -> "Default: " + (defaultValue.isEmpty() ? "none" : defaultValue);
         };
     }

@@ -34,6 +34,9 @@ public record MemberStatus(
         List<String> errors,
         boolean downgradeEnabled) {
 
+    /** The smallest gain that justifies taking a member out of service. */
+    private static final long MIN_RECLAIMABLE_BYTES = 100L << 20;
+
     private static final long WAL_SEGMENT_BYTES = 64L << 20;
 
     /** {@code downgradeInfo}, which is missing from jetcd's rpc.proto. Its field 1 is {@code enabled}. */
@@ -115,6 +118,14 @@ public record MemberStatus(
     public long defragmentSpaceBytes() {
         long inUse = maxBytesInUse();
         return inUse + inUse / 10 + WAL_SEGMENT_BYTES;
+    }
+
+    /**
+     * Returns whether a defragmentation would shrink the file by at least half and by at least 100 MiB. False for etcd 3.3,
+     * which does not report the size in use.
+     */
+    public boolean isWorthDefragmenting() {
+        return dbSizeInUse > 0 && dbSize - dbSizeInUse >= Math.max(dbSizeInUse, MIN_RECLAIMABLE_BYTES);
     }
 
     /**

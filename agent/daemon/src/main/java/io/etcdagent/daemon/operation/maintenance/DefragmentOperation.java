@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -62,7 +63,29 @@ public final class DefragmentOperation extends Operation {
     }
 
     @Override
+    public OperationResult dryRun() {
+        return skipUnlessRequired().orElseGet(super::dryRun);
+    }
+
+    /** A member that does not respond is not skipped, so that the gates say what is wrong. */
+    private Optional<OperationResult> skipUnlessRequired() {
+        if (!run.request().ifRequired()) {
+            return Optional.empty();
+        }
+        ClusterView cluster = observer.observeCluster();
+        return cluster.localId()
+                .flatMap(cluster::status)
+                .filter(status -> !status.isWorthDefragmenting())
+                .map(status ->
+                        OperationResult.skipped(Notice.of(run.node().memberName() + " requires no defragmentation.")));
+    }
+
+    @Override
     public OperationResult run() throws InterruptedException {
+        Optional<OperationResult> skipped = skipUnlessRequired();
+        if (skipped.isPresent()) {
+            return skipped.get();
+        }
         if (localEtcd.latestView().localMember().filter(Member::learner).isPresent()) {
             return OperationResult.refused(run.request().kind(), List.of())
                     .withDetail(run.node().label() + " is a learner, which etcd does not defragment.");

@@ -17,14 +17,13 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem.ConflictView;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutViewBuilder;
-import java.time.Instant;
-import java.time.ZonedDateTime;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashSet;
@@ -47,7 +46,6 @@ import org.jspecify.annotations.Nullable;
  * @param invocationId etcd's invocation ID when the latest step started, used to detect a restart; null before the
  *     first step
  * @param idempotencyKey identifies retries of the request on any node; null if the request had no key
- * @param window the {@link MaintenanceWindow}, or null if members may be stopped at any time
  */
 @Json
 public record Rollout(
@@ -55,11 +53,7 @@ public record Rollout(
         RolloutView view,
         List<String> excludedIds,
         @Nullable String invocationId,
-        @Nullable IdempotencyKey idempotencyKey,
-        @Nullable String window) {
-
-    /** The request digest of the rollouts that {@link DefragmentScheduler} starts. No API request has this digest. */
-    static final String SCHEDULED_DIGEST = "scheduled";
+        @Nullable IdempotencyKey idempotencyKey) {
 
     static final NextStep SHOW_ROLLOUT = NextStep.here("To see the rollout", Show.ROLLOUT);
 
@@ -71,15 +65,12 @@ public record Rollout(
         return view.state() == RolloutState.RUNNING;
     }
 
-    /** Returns when the maintenance window next opens, or empty if it is open or there is none. */
-    Optional<ZonedDateTime> nextOpening(Instant now) {
-        return Optional.ofNullable(window)
-                .flatMap(text -> MaintenanceWindow.parse(text).nextOpening(now));
-    }
-
-    /** Returns whether the agents started this rollout on a schedule, rather than at an operator's request. */
-    boolean isScheduled() {
-        return idempotencyKey != null && idempotencyKey.requestDigest().equals(SCHEDULED_DIGEST);
+    /**
+     * Returns whether this defragments only the members that need it, as a timer does. Nobody may be there to resume such a
+     * rollout, so a refusal does not pause it, which would block all later ones.
+     */
+    boolean isConditionalDefragmentation() {
+        return view.kind() == RolloutKind.DEFRAGMENT && view.ifRequired();
     }
 
     /** Returns whether the rollout is running or paused, which prevents starting another one. */
@@ -117,6 +108,16 @@ public record Rollout(
 
     static String label(RolloutMemberView member) {
         return member.name().isEmpty() ? member.id() : member.name();
+    }
+
+    static String labels(List<RolloutMemberView> members) {
+        return members.stream().map(Rollout::label).collect(Collectors.joining(", "));
+    }
+
+    /** Returns whether the plan has found that no member needs its defragmentation. */
+    boolean hasNothingToDo() {
+        return !view.members().isEmpty()
+                && view.members().stream().allMatch(member -> member.state().isDone());
     }
 
     boolean hasFailedMember() {
@@ -179,13 +180,20 @@ public record Rollout(
         boolean allFinished = view.membersInState(RolloutMemberState.PENDING).isEmpty()
                 && view.membersInState(RolloutMemberState.RUNNING).isEmpty();
         if (isActive() && allFinished && failedMembers.isEmpty()) {
-            return end(RolloutState.SUCCEEDED, Notice.of(successSummary()), now);
+            List<RolloutMemberView> refused = view.membersInState(RolloutMemberState.SKIPPED).stream()
+                    .filter(member -> !Gate.failed(member.gates()).isEmpty())
+                    .toList();
+            return refused.isEmpty()
+                    ? end(RolloutState.SUCCEEDED, Notice.of(successSummary()), now)
+                    : end(
+                            RolloutState.FAILED,
+                            withMemberDetails(Notice.of(title() + " was refused on " + labels(refused) + "."), refused),
+                            now);
         }
         if (!isRunning() || failedMembers.isEmpty()) {
             return this;
         }
-        String labels = failedMembers.stream().map(Rollout::label).collect(Collectors.joining(", "));
-        return pauseAutomatically(withMemberDetails(Notice.of(labels + " failed."), failedMembers), now);
+        return pauseAutomatically(withMemberDetails(Notice.of(labels(failedMembers) + " failed."), failedMembers), now);
     }
 
     private String successSummary() {
@@ -247,7 +255,7 @@ public record Rollout(
             }
         }
         RolloutView reconciled = view.toBuilder().notes(notes).members(members).build();
-        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, window);
+        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey);
     }
 
     /**
@@ -358,7 +366,7 @@ public record Rollout(
     }
 
     Rollout withInvocationId(String newInvocationId) {
-        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, window);
+        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey);
     }
 
     Rollout withRevision(long revision) {
@@ -374,7 +382,7 @@ public record Rollout(
     }
 
     private Rollout withView(RolloutViewBuilder builder) {
-        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, window);
+        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey);
     }
 
     /** Returns a copy of the member in a new state. */

@@ -32,11 +32,11 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.Step;
-import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -62,6 +62,8 @@ public final class RolloutPlanner {
     private static final Duration LEARNER_REGISTRATION_TIMEOUT = Duration.ofSeconds(2);
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
+    private static final Notice NOTHING_TO_DO = Notice.of("No member requires a defragmentation.");
+
     private static final NextStep CHECK_HEALTH = NextStep.here("To check the cluster", Show.CAUSE);
 
     private final RolloutStore store;
@@ -93,7 +95,7 @@ public final class RolloutPlanner {
 
     /**
      * Starts the rollout if no other one is active and all gates pass. A retried request returns the rollout that the
-     * first attempt started.
+     * first attempt started. A rollout that has nothing to do is returned as finished, and is not stored.
      */
     Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
             throws RequestRefusedException {
@@ -104,39 +106,57 @@ public final class RolloutPlanner {
             if (duplicate.isPresent()) {
                 return duplicate.get();
             }
-            Optional<Rollout> active = findActive(node);
-            if (active.isPresent()) {
-                throw new RequestRefusedException(
-                        Reason.CONFLICT,
-                        describeConflict(active.get()),
-                        ConflictView.of(active.get().view()));
-            }
             ClusterView cluster = observer.observeCluster();
             Rollout rollout = plan(node, request, requestedBy, key, cluster);
-            List<GateView> failedGates = Gate.failed(checkGates(rollout, cluster));
-            if (!failedGates.isEmpty()) {
-                throw new RequestRefusedException(
-                        Notice.of(rollout.view().kind().displayName() + " refused. Nothing was started."), failedGates);
+            if (rollout.hasNothingToDo()) {
+                return rollout.end(RolloutState.SUCCEEDED, NOTHING_TO_DO, time.timestamp());
             }
-            Optional<Rollout> created = store.create(rollout, pointerRevision);
-            if (created.isPresent()) {
-                return created.get();
+            List<GateView> failedGates = List.of();
+            if (findActive(node).isEmpty()) {
+                failedGates = Gate.failed(checkGates(rollout, cluster));
+                Optional<Rollout> created =
+                        failedGates.isEmpty() ? store.create(rollout, pointerRevision) : Optional.empty();
+                if (created.isPresent()) {
+                    return created.get();
+                }
             }
-            // Another rollout was started first, either by a retry of this request or by another caller.
-            return findDuplicate(key)
-                    .orElseThrow(() -> new RequestRefusedException(
-                            Reason.CONFLICT,
-                            Notice.of("Another rollout was started concurrently.")
-                                    .withNext(Rollout.SHOW_ROLLOUT)));
+            // Another rollout may have been started meanwhile, by a retry of this request or by another caller.
+            duplicate = findDuplicate(key);
+            return duplicate.isPresent() ? duplicate.get() : joinOrRefuse(rollout, findActive(node), failedGates);
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e);
         }
+    }
+
+    /** Returns the active rollout if it does the same, as when the timers of several hosts fire together. */
+    private static Rollout joinOrRefuse(Rollout planned, Optional<Rollout> active, List<GateView> failedGates)
+            throws RequestRefusedException {
+        if (active.isPresent()) {
+            if (planned.isConditionalDefragmentation()
+                    && active.get().isConditionalDefragmentation()
+                    && active.get().isRunning()) {
+                return active.get();
+            }
+            throw new RequestRefusedException(
+                    Reason.CONFLICT,
+                    describeConflict(active.get()),
+                    ConflictView.of(active.get().view()));
+        }
+        throw failedGates.isEmpty()
+                ? new RequestRefusedException(
+                        Reason.CONFLICT,
+                        Notice.of("Another rollout was started concurrently.").withNext(Rollout.SHOW_ROLLOUT))
+                : new RequestRefusedException(
+                        Notice.of(planned.view().kind().displayName() + " refused. Nothing was started."), failedGates);
     }
 
     /** Returns the rollout that would be started now, with the results of all gates. Does not store it. */
     RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
         ClusterView cluster = observer.observeCluster();
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
+        if (plan.hasNothingToDo()) {
+            return plan.asPlan(NOTHING_TO_DO, List.of());
+        }
         List<GateView> gates = checkGates(plan, cluster);
         gates.add(checkNoOtherRollout(node));
         String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
@@ -166,7 +186,6 @@ public final class RolloutPlanner {
             Optional<IdempotencyKey> key,
             ClusterView cluster)
             throws RequestRefusedException {
-        Optional<MaintenanceWindow> window = parseWindow(request);
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
         List<Member> leftOut = request.members() == null ? findLearnersToLeaveOut(kind, cluster) : List.of();
         List<RolloutMemberView> members = planMembers(request, cluster, leftOut, time.timestamp());
@@ -181,8 +200,6 @@ public final class RolloutPlanner {
                 .filter(member -> members.stream()
                         .noneMatch(planned -> planned.id().equals(member.id().hex())))
                 .forEach(member -> notes.add(cluster.name(member) + " is left out."));
-        window.ifPresent(
-                parsed -> notes.add("Members are stopped only in the maintenance window " + parsed.text() + "."));
         RolloutView view = RolloutView.builder(
                         id,
                         kind,
@@ -193,7 +210,6 @@ public final class RolloutPlanner {
                 .ifRequired(request.ifRequired())
                 .settleMillis(
                         OperationRequest.settleTime(request.settleSeconds()).toMillis())
-                .window(request.window())
                 .overrides(request.overrides())
                 .notes(notes)
                 .members(members)
@@ -203,13 +219,7 @@ public final class RolloutPlanner {
                 .map(member -> member.id().hex())
                 .filter(memberId -> !memberIds.contains(memberId))
                 .toList();
-        return new Rollout(
-                node.cluster().hex(),
-                view,
-                excludedIds,
-                null,
-                key.orElse(null),
-                window.map(MaintenanceWindow::text).orElse(null));
+        return new Rollout(node.cluster().hex(), view, excludedIds, null, key.orElse(null));
     }
 
     /**
@@ -233,14 +243,6 @@ public final class RolloutPlanner {
                     .toList();
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e);
-        }
-    }
-
-    private static Optional<MaintenanceWindow> parseWindow(RolloutRequest request) throws RequestRefusedException {
-        try {
-            return Optional.ofNullable(request.window()).map(MaintenanceWindow::parse);
-        } catch (DateTimeException e) {
-            throw invalid(String.valueOf(e.getMessage()));
         }
     }
 
@@ -300,9 +302,21 @@ public final class RolloutPlanner {
             boolean isLeader = leader.isPresent() && leader.get().equals(member.id());
             String role = member.learner() ? "Learner." : "Follower.";
             String explanation = (isLeader ? "Leader (transfers leadership first)." : role)
-                    + (request.ifRequired() ? " Skipped unless a restart is pending." : "");
+                    + (request.ifRequired() && request.kind() != RolloutKind.DEFRAGMENT
+                            ? " Skipped unless a restart is pending."
+                            : "");
+            RolloutMemberView view =
+                    RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : "");
+            boolean skipped = request.kind() == RolloutKind.DEFRAGMENT
+                    && request.ifRequired()
+                    && cluster.status(member.id())
+                            .filter(status -> !status.isWorthDefragmenting())
+                            .isPresent();
             members.add(
-                    RolloutMemberView.pending(member.id().hex(), member.name(), request.dryRun() ? explanation : ""));
+                    skipped
+                            ? Rollout.withState(
+                                    view, RolloutMemberState.SKIPPED, Notice.of("Too little would be freed."), now)
+                            : view);
         }
         return Rollout.sortMembers(members, leader);
     }
@@ -354,8 +368,7 @@ public final class RolloutPlanner {
         // Do not wait for agents if another gate has already failed.
         Duration timeout = Gate.failed(gates).isEmpty() ? AGENT_REGISTRATION_TIMEOUT : Duration.ZERO;
         Deadline deadline = time.after(timeout);
-        List<RolloutMemberView> members = plan.view().membersInState(RolloutMemberState.PENDING);
-        gates.add(checkAgentsPresent(cluster, members, deadline));
+        gates.add(checkAgentsPresent(plan, cluster, deadline));
         GateView ownPreflight = gates.stream()
                 .filter(gate -> gate.is(GateId.PREFLIGHT))
                 .findFirst()
@@ -437,15 +450,23 @@ public final class RolloutPlanner {
         return GateView.fail(GateId.ALL_MEMBERS_HEALTHY, evidence, CHECK_HEALTH);
     }
 
-    private GateView checkAgentsPresent(ClusterView cluster, List<RolloutMemberView> members, Deadline deadline) {
+    private GateView checkAgentsPresent(Rollout plan, ClusterView cluster, Deadline deadline) {
         if (cluster.servingVoters().isEmpty()) {
             return GateView.fail(
                     GateId.ALL_AGENTS_RUNNING,
                     "Cannot determine which agents are running: the cluster has no quorum.",
                     CHECK_HEALTH);
         }
+        List<RolloutMemberView> members = plan.view().membersInState(RolloutMemberState.PENDING);
         List<RolloutMemberView> missing;
         try {
+            // Such an agent would take the rollout for an invalid one.
+            if (plan.isConditionalDefragmentation()
+                    && registry.agents().stream()
+                            .anyMatch(agent -> agent.agentVersion().startsWith("0.5."))) {
+                return GateView.fail(
+                        GateId.ALL_AGENTS_RUNNING, "--if-required needs etcd-agent 0.6.0 or later on every host.");
+            }
             List<String> ids =
                     awaitAgents(members.stream().map(RolloutMemberView::id).toList(), deadline);
             missing =
@@ -457,14 +478,10 @@ public final class RolloutPlanner {
                 ? GateView.pass(GateId.ALL_AGENTS_RUNNING, "Every member has a running agent.")
                 : GateView.fail(
                         GateId.ALL_AGENTS_RUNNING,
-                        "No agent is running for " + labels(missing) + ".",
+                        "No agent is running for " + Rollout.labels(missing) + ".",
                         RolloutNextSteps.START_AGENT.on(
                                 missing.stream().map(RolloutMemberView::name).toList()),
                         NextStep.here("To list the running agents", Show.MEMBERS));
-    }
-
-    private static String labels(List<RolloutMemberView> members) {
-        return members.stream().map(Rollout::label).collect(Collectors.joining(", "));
     }
 
     /** Waits until every member has an agent, and returns the IDs of those that have none at the deadline. */

@@ -4,15 +4,12 @@ import static io.etcdagent.daemon.etcd.coordination.FieldRules.require;
 
 import io.etcdagent.daemon.etcd.coordination.FieldRules;
 import io.etcdagent.daemon.etcd.coordination.FieldRules.InvalidFieldException;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
-import java.time.DateTimeException;
 import java.util.HashSet;
 import java.util.Set;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Validates a stored rollout as strictly as the request that starts one. Messages and log lines are only displayed, and
@@ -31,13 +28,11 @@ final class RolloutValidator {
         require("clusterId", FieldRules.isHexId(rollout.clusterId()));
         require("excludedIds", rollout.excludedIds().stream().allMatch(FieldRules::isHexId));
         require("invocationId", FieldRules.isLine(rollout.invocationId()));
-        require("window", isWindow(rollout.window()) && FieldRules.isLine(view.window()));
         require("state", view.state() != RolloutState.PLANNED);
         require("reason", FieldRules.isReason(view.reason()));
         require("requestedBy", FieldRules.isLine(view.requestedBy(), MAX_REQUESTER_LENGTH));
         require("createdAt", FieldRules.isLine(view.createdAt()));
         require("endedAt", FieldRules.isLine(view.endedAt()));
-        require("ifRequired", !view.ifRequired() || view.kind() == RolloutKind.RESTART);
         require(
                 "settleMillis",
                 view.settleMillis() >= 0 && view.settleMillis() <= FieldRules.MAX_SETTLE_TIME.toMillis());
@@ -50,15 +45,6 @@ final class RolloutValidator {
             require("members.name", FieldRules.isLine(member.name()));
             require("members.startedAt", FieldRules.isLine(member.startedAt()));
             require("members.endedAt", FieldRules.isLine(member.endedAt()));
-        }
-    }
-
-    private static boolean isWindow(@Nullable String text) {
-        try {
-            return text == null
-                    || FieldRules.isLine(MaintenanceWindow.parse(text).text());
-        } catch (DateTimeException e) {
-            return false;
         }
     }
 }

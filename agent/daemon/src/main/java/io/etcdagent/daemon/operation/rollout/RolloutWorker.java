@@ -26,9 +26,6 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
-import java.time.ZonedDateTime;
-import java.time.format.DateTimeFormatter;
-import java.util.Locale;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -48,9 +45,6 @@ final class RolloutWorker {
      * progress update.
      */
     private static final Duration RECONCILE_INTERVAL = Duration.ofSeconds(4);
-
-    private static final DateTimeFormatter OPENING_FORMAT =
-            DateTimeFormatter.ofPattern("uuuu-MM-dd HH:mm VV", Locale.ROOT);
 
     private final RolloutStore store;
     private final AgentRegistry registry;
@@ -160,18 +154,6 @@ final class RolloutWorker {
 
     /** Starts the step of the local member. Returns false if it cannot start yet, after reporting the reason. */
     private boolean startStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Optional<ZonedDateTime> nextOpening = rollout.nextOpening(time.now());
-        if (nextOpening.isPresent() && rollout.isScheduled()) {
-            // Waiting for the next window would block the operators' rollouts, possibly for a week.
-            report(rollout, localMember, RolloutMemberState.SKIPPED, Notice.of("The maintenance window has closed."));
-            return true;
-        }
-        if (nextOpening.isPresent()) {
-            Notice notice = Notice.of("Waiting for the maintenance window, which opens at "
-                    + OPENING_FORMAT.format(nextOpening.get()) + ".");
-            report(rollout, localMember, RolloutMemberState.PENDING, notice);
-            return false;
-        }
         Optional<String> invocationId = invocationId();
         Optional<Notice> blocker = blocker();
         if (blocker.isEmpty()) {
@@ -241,7 +223,12 @@ final class RolloutWorker {
         Optional<OperationEvents> events = findOperation();
         if (events.isPresent()) {
             OperationView operation = events.get().view();
-            cancelIfSuspended(rollout, operation);
+            if (!rollout.isRunning()) {
+                cancel(
+                        operation,
+                        "rollout " + rollout.id() + " is "
+                                + rollout.view().state().wireName());
+            }
             reportOperation(rollout, localMember, operation);
             return;
         }
@@ -262,22 +249,7 @@ final class RolloutWorker {
         }
     }
 
-    /**
-     * Cancels the operation if the rollout is no longer running or its window has closed, unless the operation is past
-     * its point of no return.
-     */
-    private void cancelIfSuspended(Rollout rollout, OperationView operation) {
-        if (!rollout.isRunning()) {
-            cancel(operation, rollout, rollout.view().state().wireName());
-        } else if (rollout.nextOpening(time.now()).isPresent()) {
-            cancel(operation, rollout, "outside its maintenance window");
-        }
-    }
-
-    private void cancel(OperationView operation, Rollout rollout, String condition) {
-        cancel(operation, "rollout " + rollout.id() + " is " + condition);
-    }
-
+    /** Cancels the operation, unless it is past its point of no return. */
     private void cancel(OperationView operation, String reason) {
         if (canceled || operation.state() != OperationState.RUNNING) {
             return;
@@ -310,8 +282,9 @@ final class RolloutWorker {
         RolloutMemberState state = switch (operation.state()) {
             case RUNNING -> RolloutMemberState.RUNNING;
             case SUCCEEDED -> operation.skipped() ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
-            // A refusal has changed nothing. Pausing an unattended rollout for it would block all later rollouts.
-            case REFUSED -> rollout.isScheduled() ? RolloutMemberState.SKIPPED : RolloutMemberState.FAILED;
+
+            case REFUSED ->
+                rollout.isConditionalDefragmentation() ? RolloutMemberState.SKIPPED : RolloutMemberState.FAILED;
             case CANCELED, FAILED -> RolloutMemberState.FAILED;
         };
         report(rollout, Rollout.withState(localMember, state, operation, time.timestamp()));

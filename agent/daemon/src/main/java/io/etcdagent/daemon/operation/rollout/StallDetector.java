@@ -43,11 +43,6 @@ final class StallDetector {
      * timeout. A different reason for waiting does not count as progress.
      */
     Rollout pauseIfStalled(Rollout rollout, RolloutMemberView member, List<AgentView> agents) {
-        if (member.state() == RolloutMemberState.PENDING
-                && rollout.nextOpening(time.now()).isPresent()) {
-            reset();
-            return rollout;
-        }
         Optional<AgentView> agent = agents.stream()
                 .filter(candidate -> candidate.memberId().equals(member.id()))
                 .findFirst();
