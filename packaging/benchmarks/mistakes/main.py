@@ -21,7 +21,7 @@ QUIET_SECONDS = 20
 HEAL_SECONDS = 30
 
 # Commands that the operator runs as printed. Any other operation gets --dry-run, so that the undoing still applies.
-RUN_AS_PRINTED = r"etcd-agentctl (health|diagnose|members|gates|start)\b"
+RUN_AS_PRINTED = r"etcd-agentctl (health|diagnose|members|restart --dry-run|start)\b"
 DRY_RUN = r"etcd-agentctl (restart|stop|recover|rebuild|restore|join|leave|remove|rolling-restart|defragment|move-leader)\b"
 
 started = time.monotonic()

@@ -111,7 +111,7 @@ scenario_evidence_unreadable_settings() {
     assert exits_with 0 on_host host3 /usr/libexec/etcd-agent/etcd-agent-adapt && assert output_lacks warning &&
         assert on_host host3 sh -ec "install -d -m 0750 ${file%/*}; install -m 0600 $(settings_file) $file; mkdir -p ${drop_in%/*}
             printf '[Service]\nEnvironmentFile=\nEnvironmentFile=-$file\n' >$drop_in; systemctl daemon-reload" || return 1
-    assert exits_with 0 ctl host3 gates && assert output_contains 'SKIP preflight' &&
+    assert exits_with 0 ctl host3 restart --dry-run && assert output_contains 'SKIP preflight' &&
         assert exits_with 0 on_host host3 etcd-agent --check-config && assert output_lacks 'different settings' &&
         assert [ "$(grep -c 'Cannot read the settings' <<<"$output")" = 1 ] &&
         mentions host3 'Warnings .*: Cannot read .* on directory' &&
@@ -120,7 +120,7 @@ scenario_evidence_unreadable_settings() {
     # The installation's command opens the directory, and that of health the file.
     assert install_agent host3 && output=$(cat "$hosts_work/host3/dpkg.log") && assert output_contains 'warning: Cannot read the settings' &&
         assert run_printed host3 chgrp && mentions host3 "chmod g[+]r $file" && assert run_printed host3 chgrp &&
-        assert exits_with 0 ctl host3 gates && assert output_contains 'ok   preflight' &&
+        assert exits_with 0 ctl host3 restart --dry-run && assert output_lacks preflight &&
         assert exits_with 0 ctl host3 health && assert output_lacks 'Cannot read' || return 1
     echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root host3)$file" && assert exits_with 3 ctl host3 restart --dry-run &&
         assert output_contains 'FAIL preflight' && assert on_host host3 sh -c "rm -r ${file%/*} $drop_in && systemctl daemon-reload"

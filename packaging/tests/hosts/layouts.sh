@@ -16,7 +16,7 @@ scenario_recover_with_pgdg_layout() {
     local data=/var/lib/etcd/default.etcd
     select_victim && assert move_while_stopped "$(data_directory)" "$data" && assert switch_layout pgdg &&
         assert exits_with 0 on_host "$victim" /usr/libexec/etcd-agent/etcd-agent-adapt && assert output_lacks warning &&
-        assert exits_with 0 ctl "$victim" gates && assert output_contains 'ok   preflight' || return 1
+        assert exits_with 0 ctl "$victim" restart --dry-run && assert output_lacks preflight || return 1
     assert on_host "$victim" chown root:root /etc/etcd && assert exits_with 0 on_host "$victim" /usr/libexec/etcd-agent/etcd-agent-adapt &&
         assert run_printed "$victim" chgrp && assert recover_from_rollback &&
         assert move_while_stopped "$data" "$(data_directory)" && assert switch_layout environment_file

@@ -17,7 +17,7 @@ scenario_rollout_pauses_on_start_failure() {
     # The rollout is stored in etcd, so it omits log excerpts. Only the member's local agent shows them.
     assert exits_with 1 ctl "$follower" diagnose && assert output_contains banana || return 1
     # The agent keeps retrying, so fixing the cause is enough.
-    assert on_host "$follower" sed -i /banana/d "$(settings_file)" && assert await 90 ctl "$leader" gates >"$hosts_work/gates.out" &&
+    assert on_host "$follower" sed -i /banana/d "$(settings_file)" && assert await 90 ctl "$leader" restart --dry-run >"$hosts_work/dry-run.out" &&
         assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
 }
 
@@ -138,7 +138,7 @@ scenario_preflight_blocks_restart() {
         # shellcheck disable=SC2016 # for sed
         on_host host2 sed -i '$d' "$(settings_file)"
     done
-    assert exits_with 0 ctl host2 gates
+    assert exits_with 0 ctl host2 restart --dry-run
 }
 
 # Only the detailed view names the check. The first screen has its message.
@@ -153,7 +153,7 @@ health_warns_of_preflight() {
 scenario_preflight_doubt_allows_restart() {
     expected_down=(host2)
     assert on_host host2 touch "$(on_host host2 systemctl show -P FragmentPath etcd)" &&
-        assert exits_with 0 ctl host2 gates && assert output_contains 'changed since' || return 1
+        assert exits_with 0 ctl host2 restart --dry-run -o json && assert output_contains 'changed since' || return 1
     # etcd ignores this setting once it has data.
     echo ETCD_INITIAL_ADVERTISE_PEER_URLS=http://192.0.2.1:2390 >>"$(host_root host2)$(settings_file)"
     # shellcheck disable=SC2016 # for sed

@@ -135,7 +135,7 @@ scenario_etcd_outlives_unit() {
     pid=$(main_pid "$name" etcd)
     assert add_drop_in "$name" etcd.service '[Service]' KillMode=none &&
         assert exits_with 1 ctl "$name" stop --reason test && assert output_contains 'did not refuse connections' &&
-        assert exits_with 0 ctl "$(leader_host)" gates || return 1
+        assert exits_with 0 ctl "$(leader_host)" restart --dry-run || return 1
     assert remove_drop_ins "$name" etcd.service && assert on_host "$name" kill -KILL "$pid" &&
         assert await 30 on_host "$name" test ! -e "/proc/$pid" && assert exits_with 0 ctl "$name" start
 }

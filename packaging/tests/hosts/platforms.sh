@@ -17,9 +17,9 @@ reload_changes_runtime_directory() {
 # The gates and --check-config must not promise what the helper would refuse.
 scenario_platform_helper_unavailable() {
     assert on_host host1 systemctl stop etcd-agent-helper.socket && assert exits_with 2 on_host host1 etcd-agent --check-config &&
-        assert output_contains 'cannot stop or start etcd' && assert exits_with 3 ctl host1 gates && assert output_contains unit-state &&
+        assert output_contains 'cannot stop or start etcd' && assert exits_with 3 ctl host1 restart --dry-run && assert output_contains unit-state &&
         assert exits_with 3 ctl host1 rolling-restart -y && assert exits_with 3 ctl host1 restart && assert run_printed host1 /usr/libexec/etcd-agent/ &&
-        assert await 60 on_host_quietly host1 etcd-agentctl gates
+        assert await 60 on_host_quietly host1 etcd-agentctl restart --dry-run
 }
 
 scenario_platform_missing_credentials() {

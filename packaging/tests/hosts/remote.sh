@@ -177,7 +177,7 @@ scenario_remote_rolling_restart_with_curl() {
 scenario_remote_list_in_variable() {
     local command with_list=(env ETCD_AGENTCTL_HOST="$ssh_hosts" etcd-agentctl)
     assert create_operator || return 1
-    for command in 'backup now' 'backup verify' 'backup list' diagnose gates unlock; do
+    for command in 'backup now' 'backup verify' 'backup list' diagnose unlock; do
         # shellcheck disable=SC2086 # split into words
         assert exits_with 0 on_admin "${with_list[@]}" $command || return 1
         log "$output"

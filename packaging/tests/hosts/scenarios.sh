@@ -163,7 +163,7 @@ scenario_rescue_timer_starts_etcd() {
 scenario_watchdog_restarts_frozen_agent() {
     local old_pid
     expected_down=(host1)
-    assert restart_agent_with host1 WatchdogSec=5s && assert await 60 ctl host1 gates &&
+    assert restart_agent_with host1 WatchdogSec=5s && assert await 60 ctl host1 restart --dry-run &&
         assert restart_until_breakpoint host1 hook || return 1
     old_pid=$(main_pid host1 etcd-agent)
     assert on_host host1 systemctl kill -s STOP --kill-who=main etcd-agent && assert await 60 agent_was_restarted host1 "$old_pid" || return 1

@@ -276,7 +276,7 @@ scenario_observer_sees_no_password_in_settings() {
     local setting
     for setting in 'ETCD_ADVERTISE_CLIENT_URLS="https://host1:2379' 'ETCD_PEER_KEY_FILE="/etc/key.pem' 'ETCD_DATA_DIR="/var/lib/etcd/other'; do
         append_setting "$setting" host1 && append_setting "ETCDCTL_USER=\"root:$secret\"" host1 || return 1
-        output=$(as_observer sh -c 'for command in gates "health --detail" diagnose; do etcd-agentctl $command -o json; done' 2>&1)
+        output=$(as_observer sh -c 'for command in "health --detail" diagnose; do etcd-agentctl $command -o json; done' 2>&1)
         assert output_lacks "$secret" && assert output_contains "${setting#*\"}" &&
             assert exits_with 2 as_root etcd-agent --check-config && assert output_lacks "$secret" &&
             assert exits_with 1 as_root grep -r "$secret" /var/lib/etcd-agent --include 'last-*' &&

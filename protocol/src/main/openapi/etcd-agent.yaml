@@ -46,7 +46,7 @@ info:
     HEAD is supported wherever GET is. The request line and the headers are limited to 8 KiB each, the headers to 64
     fields, and the body to 64 KiB.
     Over TLS, each certificate is limited to 32 connections and 8 concurrent streams, and all remote clients share
-    a limit of one watch and two concurrent data reads. At the connection limit, the longest-idle connection is closed.
+    a limit of two concurrent data reads. At the connection limit, the longest-idle connection is closed.
     A connection is also closed if no complete request arrives for a minute, if the client reads nothing for a minute,
     or if the client certificate expires or is no longer trusted.
   license:
@@ -166,19 +166,6 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/AlarmsView" }
-        default: { $ref: "#/components/responses/Problem" }
-
-  /v1/gates:
-    get:
-      operationId: gates
-      x-role: observe
-      summary: Check whether the local member can be restarted now
-      responses:
-        "200":
-          description: All stop gates with their evidence.
-          content:
-            application/json:
-              schema: { $ref: "#/components/schemas/GatesReport" }
         default: { $ref: "#/components/responses/Problem" }
 
   /v1/diagnosis:
@@ -749,58 +736,6 @@ paths:
         "200": { $ref: "#/components/responses/Lines" }
         default: { $ref: "#/components/responses/Problem" }
 
-  /v1/watch:
-    get:
-      operationId: watch
-      x-role: inspect
-      summary: Watch for changes under a prefix
-      description: |
-        Uses the same line format as /v1/keys. The stream continues until the client closes it or an error occurs. If
-        changes are compacted before they are sent, the last line is a `compacted` problem.
-      parameters:
-        - $ref: "#/components/parameters/Prefix"
-        - name: revision
-          in: query
-          example: 7
-          description: The revision to start watching from. By default, only new changes are sent.
-          schema: { type: integer, format: int64, minimum: 0, default: 0 }
-        - name: valueBytes
-          in: query
-          example: 16
-          description: The maximum number of bytes to return per value. Defaults to the whole value.
-          schema: { type: integer, format: int32, minimum: 0 }
-      responses:
-        "200": { $ref: "#/components/responses/Lines" }
-        default: { $ref: "#/components/responses/Problem" }
-
-  /v1/users:
-    get:
-      operationId: users
-      x-role: inspect
-      summary: List the etcd users
-      description: Requires a quorum. If authentication is enabled, the agent's etcd user must have the root role.
-      responses:
-        "200":
-          description: The users.
-          content:
-            application/json:
-              schema: { $ref: "#/components/schemas/UsersView" }
-        default: { $ref: "#/components/responses/Problem" }
-
-  /v1/roles:
-    get:
-      operationId: roles
-      x-role: inspect
-      summary: List the etcd roles and their permissions
-      description: Requires a quorum. If authentication is enabled, the agent's etcd user must have the root role.
-      responses:
-        "200":
-          description: The roles.
-          content:
-            application/json:
-              schema: { $ref: "#/components/schemas/RolesView" }
-        default: { $ref: "#/components/responses/Problem" }
-
   /v1/snapshot:
     get:
       operationId: snapshot
@@ -1318,17 +1253,6 @@ components:
           type: array
           description: The running agents. Absent if they cannot be read, as without a quorum.
           items: { $ref: "#/components/schemas/AgentView" }
-
-    GatesReport:
-      type: object
-      required: [memberId, memberName, passed, gates]
-      properties:
-        memberId: { type: string }
-        memberName: { type: string }
-        passed: { type: boolean, description: Whether all gates passed. }
-        gates:
-          type: array
-          items: { $ref: "#/components/schemas/GateView" }
 
     GateView:
       description: The result of evaluating a precondition.
@@ -2126,7 +2050,7 @@ components:
       properties:
         clusterId: { type: string }
         memberId: { type: string, description: The member that served the read. }
-        revision: { type: integer, format: int64, description: "The revision of the read. For a watch, changes after this revision are sent. 0 for leases." }
+        revision: { type: integer, format: int64, description: "The revision of the read. 0 for leases." }
         stale: { type: boolean, description: "Whether the read was serializable, so that the data may be stale." }
 
     InspectTrailer:
@@ -2202,45 +2126,6 @@ components:
       properties:
         kind: { $ref: "#/components/schemas/EventKind" }
         key: { $ref: "#/components/schemas/KeyView" }
-
-    UsersView:
-      description: The etcd users.
-      type: object
-      required: [users]
-      properties:
-        users: { type: array, items: { $ref: "#/components/schemas/UserView" } }
-
-    UserView:
-      description: An etcd user.
-      type: object
-      required: [name, roles]
-      properties:
-        name: { type: string }
-        roles: { type: array, items: { type: string } }
-
-    RolesView:
-      description: The etcd roles.
-      type: object
-      required: [roles]
-      properties:
-        roles: { type: array, items: { $ref: "#/components/schemas/RoleView" } }
-
-    RoleView:
-      description: An etcd role.
-      type: object
-      required: [name, permissions]
-      properties:
-        name: { type: string }
-        permissions: { type: array, items: { $ref: "#/components/schemas/PermissionView" } }
-
-    PermissionView:
-      description: A permission on a key range.
-      type: object
-      required: [access, key, rangeEnd]
-      properties:
-        access: { type: string, description: "One of read, write or readwrite." }
-        key: { type: string, contentEncoding: base64 }
-        rangeEnd: { type: string, contentEncoding: base64, description: "The exclusive end of the range. Empty for a single key, or a zero byte for an unbounded range." }
 
     SavedSnapshot:
       description: The JSON output of etcd-agentctl after saving a snapshot.

@@ -148,7 +148,7 @@ public sealed interface Action {
         PROGRESS("health"),
         CHECKS("health --detail"),
         MEMBERS("members"),
-        GATES("gates"),
+        RESTART_DRY_RUN("restart --dry-run"),
         LOCK("lock"),
         ALARMS("alarms"),
         OPERATIONS("history"),
@@ -190,7 +190,6 @@ public sealed interface Action {
             SHOW_OPERATION("history"),
             BACK_UP("backup now"),
             SNAPSHOT("snapshot"),
-            WATCH("watch"),
             PAUSE_ROLLOUT("rollout pause"),
             RESUME_ROLLOUT("rollout resume"),
             ABORT_ROLLOUT("rollout abort");

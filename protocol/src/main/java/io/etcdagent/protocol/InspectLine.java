@@ -61,7 +61,7 @@ public record InspectLine(
      * Describes a read. It is the first line of a data stream.
      *
      * @param memberId the member that served the read
-     * @param revision the revision of the read, or 0 for leases. A watch sends the changes after this revision
+     * @param revision the revision of the read, or 0 for leases
      * @param stale whether the read was serializable, in which case the data may be stale
      */
     @Json

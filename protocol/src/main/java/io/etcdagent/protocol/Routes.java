@@ -9,7 +9,6 @@ public final class Routes {
 
     public static final String HEALTH = "/v1/health";
     public static final String MEMBERS = "/v1/members";
-    public static final String GATES = "/v1/gates";
     public static final String DIAGNOSIS = "/v1/diagnosis";
     public static final String ALARMS = "/v1/alarms";
     public static final String LOCK = "/v1/lock";
@@ -38,9 +37,6 @@ public final class Routes {
     public static final String KEYS = "/v1/keys";
     public static final String PREFIXES = "/v1/prefixes";
     public static final String LEASES = "/v1/leases";
-    public static final String USERS = "/v1/users";
-    public static final String ROLES = "/v1/roles";
-    public static final String WATCH = "/v1/watch";
     public static final String SNAPSHOT = "/v1/snapshot";
 
     /** The header with a client-chosen key. Repeating a POST with the same key has no additional effect. */

@@ -3,14 +3,12 @@ package io.etcdagent.ctl;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.etcdagent.ctl.terminal.Terminal;
-import io.etcdagent.testkit.Await;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.File;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.io.StringReader;
-import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -22,14 +20,12 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
-import java.util.function.BooleanSupplier;
 import java.util.stream.Stream;
 
 /** Runs {@code etcd-agentctl} without a terminal: in this JVM, or the program that {@code -Dctl.program} names. */
 record CtlProgram(Map<String, String> environment) {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(2);
-    private static final String HEADER = "{\"header\"";
 
     record Result(List<String> arguments, int exitCode, String out, String err) {
 
@@ -40,22 +36,16 @@ record CtlProgram(Map<String, String> environment) {
         }
     }
 
-    /**
-     * Runs a command line.
-     *
-     * @param endless whether the command does not end by itself, so that it counts as successful at its first line
-     */
-    Result run(List<String> arguments, boolean endless) throws IOException, InterruptedException {
+    Result run(List<String> arguments) throws IOException, InterruptedException {
         String program = System.getProperty("ctl.program");
         try {
-            return program == null ? runHere(arguments, endless) : runProcess(program, arguments, endless);
+            return program == null ? runHere(arguments) : runProcess(program, arguments);
         } catch (ExecutionException | TimeoutException e) {
             throw new AssertionError("etcd-agentctl " + arguments + " did not exit", e);
         }
     }
 
-    private Result runHere(List<String> arguments, boolean endless)
-            throws InterruptedException, ExecutionException, TimeoutException {
+    private Result runHere(List<String> arguments) throws InterruptedException, ExecutionException, TimeoutException {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
         Terminal terminal = new Terminal(
@@ -71,16 +61,11 @@ record CtlProgram(Map<String, String> environment) {
                 Main.run(terminal, environment, InstantSource.system(), arguments.toArray(String[]::new))));
         thread.setUncaughtExceptionHandler((failed, e) -> exit.completeExceptionally(e));
         thread.start();
-        if (endless && isStreaming(exit, () -> out.toString(UTF_8).startsWith(HEADER))) {
-            Result result = new Result(arguments, 0, out.toString(UTF_8), err.toString(UTF_8));
-            thread.interrupt();
-            return result;
-        }
         int exitCode = exit.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
         return new Result(arguments, exitCode, out.toString(UTF_8), err.toString(UTF_8));
     }
 
-    private Result runProcess(String program, List<String> arguments, boolean endless)
+    private Result runProcess(String program, List<String> arguments)
             throws IOException, InterruptedException, ExecutionException, TimeoutException {
         Path out = Files.createTempFile("ctl-", ".out");
         Path err = Files.createTempFile("ctl-", ".err");
@@ -93,9 +78,7 @@ record CtlProgram(Map<String, String> environment) {
         Process process = builder.start();
         try {
             CompletableFuture<Integer> exit = process.onExit().thenApply(Process::exitValue);
-            int exitCode = endless && isStreaming(exit, () -> hasHeader(out))
-                    ? 0
-                    : exit.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+            int exitCode = exit.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
             return new Result(
                     arguments,
                     exitCode,
@@ -106,19 +89,5 @@ record CtlProgram(Map<String, String> environment) {
             Files.delete(out);
             Files.delete(err);
         }
-    }
-
-    private static boolean hasHeader(Path out) {
-        try {
-            return new String(Files.readAllBytes(out), UTF_8).startsWith(HEADER);
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
-    }
-
-    /** Waits until the command has ended or begun its stream, and returns whether it is the latter. */
-    private static boolean isStreaming(CompletableFuture<Integer> exit, BooleanSupplier hasHeader) {
-        Await.until("the command ends or prints a header", TIMEOUT, () -> exit.isDone() || hasHeader.getAsBoolean());
-        return !exit.isDone();
     }
 }

@@ -7,8 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
-import io.etcdagent.protocol.InspectLine.EventKind;
-import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
@@ -177,22 +175,5 @@ final class DataCommandsTest extends CtlFixture {
                 .map(key -> Base64.getEncoder().encodeToString(key.getBytes(StandardCharsets.UTF_8)))
                 .toList();
         return InspectLine.of(new LeaseView("1", grantedSeconds, 1L, encodedKeys, null));
-    }
-
-    @Test
-    void watch_interrupted_printsCommandToResume() throws IOException {
-        InspectLine put = InspectLine.of(new EventView(EventKind.PUT, KEY));
-        startAgent(
-                truncatedLines(HEADER, put),
-                lines(HEADER, problemLine("unavailable")),
-                lines(HEADER, problemLine("unavailable")),
-                lines(HEADER, put, problemLine("compacted")));
-
-        assertEquals(6, assertErrContains(": etcd-agentctl watch /a --rev 42\n", ctl("watch", "/a", "--rev", "7")));
-        assertEquals(4, assertErrContains(": etcd-agentctl watch '' --rev 42\n", ctl("watch", "")));
-        assertEquals(
-                4,
-                assertErrContains(": etcd-agentctl watch '$a\\x00' --rev 7\n", ctl("watch", "$a\\x00", "--rev", "7")));
-        assertEquals(1, assertErrContains(": etcd-agentctl watch /a\n", ctl("watch", "/a")));
     }
 }

@@ -50,7 +50,7 @@ final class EveryCommandIT extends CtlFixture {
 
     /** What the manual documents as JSON Lines, under SCRIPTS. */
     private static final Pattern STREAM =
-            Pattern.compile("(?s)(db )?(keys|leases|get .*--(prefix|history))\\b.*|(rollout )?watch\\b.*");
+            Pattern.compile("(?s)(db )?(keys|leases|get .*--(prefix|history))\\b.*|rollout watch\\b.*");
 
     /** A command of ours in quotes, or at the start of a line, a step or a part of a shell command. */
     private static final Pattern PRINTED_COMMAND = Pattern.compile("(?m)'etcd-agentctl ([^'\\n]+)'"
@@ -135,7 +135,7 @@ final class EveryCommandIT extends CtlFixture {
                     violations.add("Does not say which host to name: " + result);
                 }
             }
-            for (String command : List.of("health", "history", "gates", "diagnose", "backup list", "start")) {
+            for (String command : List.of("health", "history", "diagnose", "backup list", "start")) {
                 Result result = run(program, withJson(List.of(command.split(" "))));
                 List<Outcome> results = read(result.out()).map(Outcome::hosts).orElse(List.of());
                 assertEquals(3, results.stream().map(Outcome::host).distinct().count(), result::toString);
@@ -210,7 +210,7 @@ final class EveryCommandIT extends CtlFixture {
                 words.add(name.split(" ").length, option);
             }
         }
-        return isEndless(words) && !line.contains("json") ? withJson(words) : words;
+        return words;
     }
 
     /** Gives the cluster a past, and returns a valid value for each label of the model. */
@@ -266,11 +266,11 @@ final class EveryCommandIT extends CtlFixture {
             violations.add("Says nothing: " + json);
         }
         boolean hasShownText = problem.isPresent() && !json.err().contains("-o json");
-        return hasShownText || isEndless(line) ? List.of(json) : List.of(json, run(program, line));
+        return hasShownText ? List.of(json) : List.of(json, run(program, line));
     }
 
     private Result run(CtlProgram program, List<String> line) throws IOException, InterruptedException {
-        Result result = program.run(line, isEndless(line));
+        Result result = program.run(line);
         if (JAVA_TEXT.matcher(result.out() + result.err()).find()) {
             violations.add("Shows Java: " + result);
         }
@@ -278,10 +278,6 @@ final class EveryCommandIT extends CtlFixture {
             violations.add("Undocumented status: " + result);
         }
         return result;
-    }
-
-    private static boolean isEndless(List<String> line) {
-        return line.stream().filter(word -> !word.startsWith("-")).limit(1).anyMatch("watch"::equals);
     }
 
     /** Adds the option in front, where it cannot be taken for the value of another one. */

@@ -33,7 +33,6 @@ final class FailureGoldenIT {
             cluster.comment("The etcd process of etcd-3 was killed.");
             cluster.run(survivor, "health");
             cluster.run(survivor, "health -o classic");
-            cluster.run(survivor, "gates");
             cluster.run(survivor, "restart");
             cluster.run(survivor, "stop --dry-run");
             cluster.run(survivor, "defragment");
@@ -121,7 +120,7 @@ final class FailureGoldenIT {
             // These commands block until they time out, so run them concurrently. The agent serves at most three data
             // reads at a time.
             cluster.runConcurrently(survivor, "health", "health -o classic", "lock", "alarms list", "keys", "leases");
-            cluster.runConcurrently(survivor, "rollout status", "rollout watch", "users", "roles", "get /app/config");
+            cluster.runConcurrently(survivor, "rollout status", "rollout watch", "get /app/config");
             cluster.run(survivor, "get /app/config --consistency=s");
             cluster.run(survivor, "prefixes /app/");
             cluster.run(cluster.node(3), "backup now");

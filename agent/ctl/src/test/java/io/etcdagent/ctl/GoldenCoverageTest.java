@@ -44,10 +44,8 @@ final class GoldenCoverageTest extends CtlFixture {
 
     @Test
     void everyCommand_hasSuccessfulTranscript() {
-        // A watch never exits successfully, picocli generates the completion script, and the version varies.
-        assertEquals(
-                List.of("watch", "completion", "version"),
-                findUncoveredCommands(invocation -> invocation.status() == 0));
+        // picocli generates the completion script, and the version varies.
+        assertEquals(List.of("completion", "version"), findUncoveredCommands(invocation -> invocation.status() == 0));
     }
 
     @Test

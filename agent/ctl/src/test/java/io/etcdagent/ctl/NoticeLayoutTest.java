@@ -8,7 +8,6 @@ import static io.etcdagent.ctl.ResponseFixtures.operation;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.ctl.core.NoticeLayout;
-import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -39,18 +38,24 @@ final class NoticeLayoutTest extends CtlFixture {
     }
 
     @Test
-    void gates_listsEveryGateWithStatus() throws IOException {
-        startAgent(FakeAgent.json(
-                new GatesReport("1f", "etcd-1", false, List.of(PASSED_GATE, FAILED_GATE, SOFT_GATE, OVERRIDDEN_GATE))));
+    void dryRun_listsNotableGatesWithStatus() throws IOException {
+        startAgent(FakeAgent.json(operation(
+                OperationKind.RESTART,
+                OperationState.REFUSED,
+                Phase.CHECK,
+                "Dry run: the operation would be refused.",
+                PASSED_GATE,
+                FAILED_GATE,
+                SOFT_GATE,
+                OVERRIDDEN_GATE)));
 
         assertEquals("""
-                etcd-1 (1f) cannot be restarted now.
-                  ok   one-leader      etcd-1 is the leader.
+                Dry run: the operation would be refused.
                   FAIL others-healthy  etcd-3 is unreachable.
                   FAIL no-alarm        NOSPACE is active. (can be overridden)
                                        Free some space.
                   SKIP no-alarm        NOSPACE is active. (overridden)
-                """, ctl("gates").out());
+                """, ctl("restart", "--dry-run").out());
     }
 
     @Test

@@ -137,8 +137,6 @@ final class RequestTest extends CtlFixture {
             leases --consistency=s                   | /v1/leases?consistency=s
             prefixes /x                                | /v1/prefixes?prefix=%2Fx
             prefixes --depth 3                         | /v1/prefixes?prefix=&depth=3
-            watch ''                                 | /v1/watch?prefix=
-            watch $a\\x00 --rev 7                    | /v1/watch?prefix=%24a%00&revision=7
             snapshot etcd.db --from etcd-2           | /v1/snapshot?member=etcd-2
             """)
     void options_areSentInRequestTarget(String commandLine, String target) throws IOException {

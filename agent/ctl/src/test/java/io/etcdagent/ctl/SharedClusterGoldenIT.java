@@ -48,7 +48,6 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "health");
         cluster.run(follower, "health -o classic");
         cluster.run(follower, "members");
-        cluster.run(follower, "gates");
         cluster.run(follower, "diagnose");
         cluster.run(follower, "alarms");
         cluster.run(follower, "alarms list");

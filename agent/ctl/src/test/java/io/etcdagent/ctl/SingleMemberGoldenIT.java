@@ -6,8 +6,6 @@ import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.client.DataQuery;
-import io.etcdagent.protocol.client.DataStream;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -37,8 +35,6 @@ final class SingleMemberGoldenIT {
             Node node = cluster.node(1);
             Etcdctl etcdctl = node.etcdctl();
             cluster.beginTranscript("data");
-            // Read before the first put, because the agent may write its own keys at any time.
-            long watchRevision = etcdctl.revision() + 1;
             etcdctl.run("put", "/app/config", "v1");
             long firstRevision = etcdctl.revision();
             etcdctl.run("put", "/app/config", "line 1\nline 2");
@@ -60,40 +56,17 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "prefixes /app/");
             cluster.run(node, "prefixes /none/");
             cluster.run(node, "leases");
-            cluster.run(node, "users");
-            cluster.run(node, "roles");
 
             etcdctl.run("del", "/app/large");
-            CtlRun watch = cluster.start(node, "watch /app/ --rev " + watchRevision);
-            watch.awaitOutput("DELETE");
-            DataStream secondWatch = node.agent().client().watch(DataQuery.all(), TIMEOUT);
-            try (secondWatch) {
-                cluster.comment("Two watches are already open.");
-                cluster.run(node, "watch /app/");
-            }
-            node.agent().restart();
-            cluster.comment("The agent is restarted during this watch.");
-            cluster.await(node, watch);
-            cluster.awaitIdle();
 
             etcdctl.run("compact", Long.toString(etcdctl.revision()));
             cluster.comment("The history was compacted.");
             cluster.run(node, "keys /app/ --rev " + firstRevision);
-            cluster.run(node, "watch /app/ --rev " + firstRevision);
 
-            etcdctl.run("role", "add", "reader");
-            etcdctl.run("role", "grant-permission", "reader", "read", "/app/", "--prefix");
-            etcdctl.run("role", "grant-permission", "reader", "readwrite", "/status");
-            etcdctl.run("role", "add", "writer");
-            etcdctl.run("role", "grant-permission", "writer", "write", "", "--prefix");
             etcdctl.run("user", "add", "root:secret");
-            etcdctl.run("user", "grant-role", "root", "reader");
-            cluster.run(node, "users");
-            cluster.run(node, "roles");
             etcdctl.run("auth", "enable");
             cluster.comment("Authentication is enabled, and the agent has no credentials.");
             cluster.run(node, "keys /app/");
-            cluster.run(node, "users");
             cluster.verify();
         }
     }

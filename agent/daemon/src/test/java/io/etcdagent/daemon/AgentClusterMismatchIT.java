@@ -33,7 +33,7 @@ final class AgentClusterMismatchIT {
             Await.until(
                     "a gate suggests accept-rollback",
                     TIMEOUT,
-                    () -> agent.client().gates().gates().stream()
+                    () -> agent.dryRunRestart().gates().stream()
                             .anyMatch(gate -> NextStep.join(gate.next()).contains("etcd-agentctl accept-rollback")));
             assertEquals(
                     OperationState.REFUSED,

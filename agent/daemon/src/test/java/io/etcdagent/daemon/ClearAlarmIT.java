@@ -208,7 +208,7 @@ final class ClearAlarmIT {
         Await.until(
                 agent.name() + " has identified its member",
                 TIMEOUT,
-                () -> agent.client().gates(),
+                () -> agent.dryRunRestart(),
                 report -> !report.memberId().isEmpty());
     }
 

@@ -11,7 +11,6 @@ import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentProblemException;
-import io.etcdagent.protocol.client.DataStream;
 import io.etcdagent.protocol.client.Download;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.KeyWriter;
@@ -95,7 +94,7 @@ final class DataApiIT {
     }
 
     @Test
-    void keysAndWatch_compactedRevision_reportOldestRevision(TestAgents agents) throws Exception {
+    void keys_compactedRevision_reportsOldestRevision(TestAgents agents) throws Exception {
         try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
             TestAgent agent = agents.get(0);
             writer.put("/history", "1").flush();
@@ -107,14 +106,6 @@ final class DataApiIT {
                             agent, KeyListing.prefixQuery("/history").revision(oldestRevision - 1)))
                     .detail();
             assertTrue(listError.contains("with revision " + oldestRevision + " or later"), listError);
-            String watchError = expectProblem(() -> {
-                        try (DataStream watch = agent.client()
-                                .watch(KeyListing.prefixQuery("/history").revision(oldestRevision - 1), TIMEOUT)) {
-                            watch.next();
-                        }
-                    })
-                    .detail();
-            assertTrue(watchError.contains("--rev " + oldestRevision), watchError);
         }
     }
 

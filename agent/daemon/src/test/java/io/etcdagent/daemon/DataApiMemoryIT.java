@@ -100,29 +100,18 @@ final class DataApiMemoryIT {
         TestAgent agent = agents.get(0);
         byte[] largeValue = new byte[1_400_000];
         new Random(5).nextBytes(largeValue);
-        long firstRevision = 0;
         for (int i = 0; i < 24; i++) {
-            long revision =
-                    writer.put(("/large/" + i).getBytes(UTF_8), largeValue, 0).flush();
-            firstRevision = firstRevision == 0 ? revision : firstRevision;
+            writer.put(("/large/" + i).getBytes(UTF_8), largeValue, 0).flush();
         }
         long lease = writer.grantLease(3_600);
         for (int i = 0; i < 38_000; i++) {
             writer.put(("/leased/" + i).getBytes(UTF_8), new byte[0], lease);
         }
         writer.flush();
-        DataQuery watchQuery = KeyListing.prefixQuery("/").revision(firstRevision);
         for (int round = 0; round < 2; round++) {
             List<DataStream> streams = new ArrayList<>();
             try {
                 // These readers stall, so each request holds its maximum amount of memory.
-                for (int i = 0; i < 2; i++) {
-                    streams.add(openWithRetry(() -> agent.client().watch(watchQuery, TIMEOUT)));
-                }
-                assertEquals(
-                        503,
-                        expectProblem(() -> agent.client().watch(watchQuery, TIMEOUT))
-                                .status());
                 for (int i = 0; i < 3; i++) {
                     streams.add(openWithRetry(() -> agent.client().keys(KeyListing.prefixQuery("/large/"), TIMEOUT)));
                 }
@@ -133,7 +122,7 @@ final class DataApiMemoryIT {
                 for (DataStream reader : streams) {
                     for (int i = 0; i < 20; i++) {
                         InspectLine line = reader.next();
-                        assertTrue(line.key() != null || line.event() != null, line::toString);
+                        assertNotNull(line.key(), line::toString);
                     }
                 }
             } finally {
@@ -144,11 +133,6 @@ final class DataApiMemoryIT {
                     TIMEOUT,
                     () -> leaseKeys(agent, lease),
                     keys -> keys.orElse(List.of()).size() == 38_000);
-        }
-        try (DataStream watch = openWithRetry(() -> agent.client().watch(watchQuery, TIMEOUT))) {
-            for (int i = 0; i < 24 + 38_000; i++) {
-                assertNotNull(watch.next().event());
-            }
         }
     }
 

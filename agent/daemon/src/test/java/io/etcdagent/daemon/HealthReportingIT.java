@@ -1,7 +1,6 @@
 package io.etcdagent.daemon;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
@@ -18,6 +17,7 @@ import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -156,7 +156,7 @@ final class HealthReportingIT {
                 cluster -> cluster.verdict() == Verdict.UNAVAILABLE
                         && cluster.reasons().toString().contains("The disruption record was last read ")
                         && cluster.reasons().toString().contains(crashedAgent.name()));
-        assertFalse(survivor.client().gates().passed());
+        assertEquals(OperationState.REFUSED, survivor.dryRunRestart().state());
         awaitPrimaryFinding(survivor, "no-quorum");
         assertServesOnlyStaleReads(survivor);
         Await.until(
@@ -186,10 +186,6 @@ final class HealthReportingIT {
         assertTrue(
                 listError.problem().detail().contains("--consistency=s"),
                 listError.problem().detail());
-        AgentProblemException watchError = assertThrows(
-                AgentProblemException.class,
-                () -> survivor.client().watch(DataQuery.all(), TIMEOUT).close());
-        assertEquals(503, watchError.problem().status(), watchError.getMessage());
         try (DataStream keys = survivor.client().keys(query.stale(), TIMEOUT)) {
             assertTrue(keys.header().stale());
             assertNotNull(keys.next().key());

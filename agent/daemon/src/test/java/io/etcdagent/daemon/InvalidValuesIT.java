@@ -243,7 +243,7 @@ final class InvalidValuesIT {
     }
 
     private boolean passesRecordGate() throws AgentException {
-        return agent.client().gates().gates().stream()
+        return agent.dryRunRestart().gates().stream()
                 .noneMatch(gate -> gate.is(GateId.NO_OTHER_DISRUPTION) && !gate.passed());
     }
 

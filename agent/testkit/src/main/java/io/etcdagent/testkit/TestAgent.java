@@ -244,6 +244,11 @@ public final class TestAgent {
         return events.get(events.size() - 1).operation();
     }
 
+    /** Returns the result of a dry run of a restart, which lists all stop gates. */
+    public OperationView dryRunRestart() throws AgentException {
+        return awaitResult(submit(OperationRequest.of(OperationKind.RESTART).withDryRun(true)));
+    }
+
     /** Runs an operation like {@link #submit(OperationKind)} and asserts that it succeeds. */
     public OperationView runToSuccess(OperationKind kind) throws AgentException {
         OperationView result = awaitResult(submit(kind));

@@ -6,7 +6,6 @@ import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
@@ -19,14 +18,12 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.UnlockRequest;
-import io.etcdagent.protocol.UsersView;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
@@ -87,11 +84,6 @@ public final class AgentClient {
 
     public MembersView members() throws AgentException {
         return get(Routes.MEMBERS, MembersView.class);
-    }
-
-    /** Evaluates the gates for a restart of the agent's member. */
-    public GatesReport gates() throws AgentException {
-        return get(Routes.GATES, GatesReport.class);
     }
 
     /** Diagnoses why the agent's member is down or unhealthy. */
@@ -255,19 +247,6 @@ public final class AgentClient {
 
     public DataStream leases(DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.LEASES + query, idleTimeout);
-    }
-
-    /** Streams changes until the stream is closed. */
-    public DataStream watch(DataQuery query, Duration idleTimeout) throws AgentException {
-        return data(Routes.WATCH + query, idleTimeout);
-    }
-
-    public UsersView users() throws AgentException {
-        return get(Routes.USERS, UsersView.class);
-    }
-
-    public RolesView roles() throws AgentException {
-        return get(Routes.ROLES, RolesView.class);
     }
 
     /**

@@ -20,7 +20,7 @@ public final class DataQuery {
         return with("prefix=" + Routes.percentEncode(prefix));
     }
 
-    /** Reads at the given revision or, for a watch, starts from it. */
+    /** Reads at the given revision. */
     public DataQuery revision(long revision) {
         return with("revision=" + revision);
     }

@@ -155,14 +155,14 @@ class AgentClientTest {
                         new Problem("/problems/conflict", "Refused", 409, "because", List.of(gate), conflict, null)),
                 FakeAgent.problem(418, Problem.of("/problems/future-type", "t", 418, "d", null)));
         AgentProblemException failure = assertThrows(
-                AgentProblemException.class, () -> client(LONG_TIMEOUT).gates());
+                AgentProblemException.class, () -> client(LONG_TIMEOUT).members());
         assertEquals("Refused: because", failure.getMessage());
         assertEquals(409, failure.problem().status());
         assertEquals(AgentProblemException.Kind.CONFLICT, failure.kind());
         assertEquals(List.of(gate), failure.gates());
         assertEquals(Optional.of(conflict), failure.conflict());
         AgentProblemException unknown = assertThrows(
-                AgentProblemException.class, () -> client(LONG_TIMEOUT).gates());
+                AgentProblemException.class, () -> client(LONG_TIMEOUT).members());
         assertEquals(AgentProblemException.Kind.OTHER, unknown.kind());
         assertEquals(List.of(), unknown.gates());
         assertEquals(Optional.empty(), unknown.conflict());

@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.UnitView;
@@ -14,6 +13,7 @@ import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.UnlockRequest;
 import java.io.File;
 import java.net.MalformedURLException;
@@ -100,9 +100,9 @@ class MessagesTest {
         assertEquals(new LockView(null, List.of(), null), read("{\"queue\":[],\"next\":[]} \r\n", LockView.class));
         assertMalformed("{\"kind\":\"explode\"}", OperationRequest.class, "explode");
         assertMalformed("{\"kind\":null}", OperationRequest.class, "required field \"kind\" is missing");
-        String gates = "{\"memberId\":\"1\",\"memberName\":\"a\",\"passed\":true,\"gates\":[%s]}";
-        assertMalformed(gates.formatted("null"), GatesReport.class, "required field \"gates[0]\" is missing");
-        assertMalformed(gates.formatted("{\"name\":\"n\"}"), GatesReport.class, "\"gates[0].evidence\" is missing");
+        String problem = "{\"type\":\"t\",\"title\":\"t\",\"status\":409,\"detail\":\"d\",\"gates\":[%s]}";
+        assertMalformed(problem.formatted("null"), Problem.class, "required field \"gates[0]\" is missing");
+        assertMalformed(problem.formatted("{\"name\":\"n\"}"), Problem.class, "\"gates[0].evidence\" is missing");
         assertMalformed("{\"x\":" + "[".repeat(1_000_000), GateView.class, "nesting too deep");
     }
 

@@ -431,7 +431,7 @@ public final class EtcdAgentCtl {
      * @throws CommandException if writing fails, for example because {@code head} has closed the pipe. {@code Main}
      *     decides whether that is an error
      */
-    public void flush() throws CommandException {
+    private void flush() throws CommandException {
         lastFlushNanos = System.nanoTime();
         if (terminal.out().checkError()) {
             throw new CommandException(ExitCode.OK, Notice.of("Standard output is closed."));

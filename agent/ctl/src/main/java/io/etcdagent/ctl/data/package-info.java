@@ -1,5 +1,5 @@
 /**
- * The commands that read keys, leases and users, through the agent or from etcd's files. None of them writes.
+ * The commands that read keys and leases, through the agent or from etcd's files. None of them writes.
  */
 @NullMarked
 package io.etcdagent.ctl.data;

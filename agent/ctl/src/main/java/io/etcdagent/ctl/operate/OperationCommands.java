@@ -94,7 +94,7 @@ public final class OperationCommands {
                 "Waits for the restart lock, checks the gates, transfers leadership, restarts"
                         + " etcd, and waits until the member is healthy. During the restart, 'etcd-agentctl health' shows the reason on all nodes. Ctrl-C does not stop the restart; use 'cancel'.",
                 "Refused if the other members would have no quorum. In a cluster of one or two members, use"
-                        + " --allow-outage. To check in advance, run 'etcd-agentctl gates'.",
+                        + " --allow-outage. To check in advance, add --dry-run.",
                 "With -- COMMAND, waits for its turn, stops the member, runs COMMAND on its host, and starts the member."
                         + " etcd is also started if COMMAND fails or is interrupted; the exit status is then not 0. COMMAND gets the variables"
                         + " MEMBER_NAME and MEMBER_HOST.",

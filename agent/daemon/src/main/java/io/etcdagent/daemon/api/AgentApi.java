@@ -14,7 +14,6 @@ import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
@@ -24,14 +23,12 @@ import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.RolesView;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.UnlockRequest;
-import io.etcdagent.protocol.UsersView;
 import java.io.InputStream;
 import java.util.List;
 import java.util.Optional;
@@ -97,8 +94,6 @@ public record AgentApi(
         MembersView members();
 
         HistoryView history();
-
-        GatesReport gates() throws ApiException;
 
         /** Diagnoses why the local member is down or unhealthy. */
         DiagnosisReport diagnosis() throws ApiException;
@@ -181,9 +176,5 @@ public record AgentApi(
     public interface Data {
 
         void execute(Query query, Output output) throws ApiException, ClientDisconnectedException;
-
-        UsersView users() throws ApiException;
-
-        RolesView roles() throws ApiException;
     }
 }

@@ -16,7 +16,6 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.LeasesQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.SnapshotQuery;
-import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.datadir.PrefixSizes;
@@ -79,7 +78,6 @@ public final class AgentRoutes {
                 metrics(agent.metrics()),
                 get(Routes.MEMBERS, request -> agent.health().members()),
                 get(Routes.HISTORY, request -> agent.health().history()),
-                get(Routes.GATES, request -> agent.health().gates()),
                 get(Routes.DIAGNOSIS, request -> LogAccess.filter(agent.health().diagnosis(), request.caller())),
                 get(Routes.ALARMS, request -> agent.locks().alarms()),
                 get(Routes.LOCK, request -> agent.locks().lock()),
@@ -125,9 +123,6 @@ public final class AgentRoutes {
                 new Route(Method.GET, Routes.KEYS + "/{key}", Role.INSPECT, Routes.JSON, this::key),
                 data(Routes.PREFIXES, this::prefixes),
                 data(Routes.LEASES, this::leases),
-                data(Routes.WATCH, this::watch),
-                get(Routes.USERS, Role.INSPECT, request -> agent.data().users()),
-                get(Routes.ROLES, Role.INSPECT, request -> agent.data().roles()),
                 new Route(Method.GET, Routes.SNAPSHOT, Role.INSPECT, Routes.OCTET_STREAM, this::snapshot));
     }
 
@@ -143,11 +138,8 @@ public final class AgentRoutes {
     }
 
     private Route get(String path, Handler<Record> handler) {
-        return get(path, Role.OBSERVE, handler);
-    }
-
-    private Route get(String path, Role role, Handler<Record> handler) {
-        return new Route(Method.GET, path, role, Routes.JSON, request -> document(200, handler.handle(request)));
+        return new Route(
+                Method.GET, path, Role.OBSERVE, Routes.JSON, request -> document(200, handler.handle(request)));
     }
 
     private Route mutating(Method method, String path, Handler<Record> handler) {
@@ -271,22 +263,19 @@ public final class AgentRoutes {
         String requestId = request.pathVariable("id");
         RequestParser.checkRequestId(requestId);
         RequestBody body = request.upload();
-        return new Response.Body(
-                Routes.JSON_LINES,
-                /* unbounded= */ false,
-                output -> {
-                    Uploads.Hold copy = agent.uploader().receive(requestId, body.length(), body);
-                    try {
-                        output.write(new byte[] {'\n'}, 0, 1);
-                        CompletableFuture<Boolean> disconnected = new CompletableFuture<>();
-                        output.onDisconnect(() -> disconnected.complete(true));
-                        disconnected
-                                .completeOnTimeout(false, Uploads.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
-                                .join();
-                    } finally {
-                        copy.release();
-                    }
-                });
+        return new Response.Body(Routes.JSON_LINES, output -> {
+            Uploads.Hold copy = agent.uploader().receive(requestId, body.length(), body);
+            try {
+                output.write(new byte[] {'\n'}, 0, 1);
+                CompletableFuture<Boolean> disconnected = new CompletableFuture<>();
+                output.onDisconnect(() -> disconnected.complete(true));
+                disconnected
+                        .completeOnTimeout(false, Uploads.TIMEOUT.toMillis(), TimeUnit.MILLISECONDS)
+                        .join();
+            } finally {
+                copy.release();
+            }
+        });
     }
 
     private AcceptedRollback acceptRollback(Request request) throws ApiException {
@@ -328,7 +317,6 @@ public final class AgentRoutes {
     private Response key(Request request) throws ApiException {
         return streamingBody(
                 Routes.JSON,
-                false,
                 new KeyQuery(
                         request.pathVariableBytes("key"),
                         revision(request),
@@ -348,24 +336,16 @@ public final class AgentRoutes {
         return jsonLines(new LeasesQuery(isSerializable(request)));
     }
 
-    private Response watch(Request request) throws ApiException {
-        return streamingBody(
-                Routes.JSON_LINES,
-                true,
-                new WatchQuery(
-                        request.bytesParameter("prefix"), revision(request), valueBytes(request, Integer.MAX_VALUE)));
-    }
-
     private Response snapshot(Request request) throws ApiException {
-        return streamingBody(Routes.OCTET_STREAM, false, new SnapshotQuery(request.stringParameter("member")));
+        return streamingBody(Routes.OCTET_STREAM, new SnapshotQuery(request.stringParameter("member")));
     }
 
     private Response jsonLines(Query query) {
-        return streamingBody(Routes.JSON_LINES, false, query);
+        return streamingBody(Routes.JSON_LINES, query);
     }
 
-    private Response streamingBody(String mediaType, boolean unbounded, Query query) {
-        return new Response.Body(mediaType, unbounded, output -> agent.data().execute(query, output));
+    private Response streamingBody(String mediaType, Query query) {
+        return new Response.Body(mediaType, output -> agent.data().execute(query, output));
     }
 
     private static long revision(Request request) throws ApiException {

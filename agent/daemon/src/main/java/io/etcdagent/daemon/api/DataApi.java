@@ -7,14 +7,11 @@ import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
 import io.etcdagent.daemon.etcd.keyspace.DataReader;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.TooManyReadsException;
-import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.etcd.keyspace.Output;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.ReadDatabase;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.RolesView;
-import io.etcdagent.protocol.UsersView;
 import java.nio.file.Path;
 
 /** Serves data requests and translates etcd errors into API problems. */
@@ -31,33 +28,9 @@ public final class DataApi implements AgentApi.Data {
         try {
             reader.execute(query, output);
         } catch (EtcdException e) {
-            if (query instanceof WatchQuery && e.oldestRevision().isPresent()) {
-                long oldest = e.oldestRevision().getAsLong();
-                Notice notice = Notice.of("The requested revision has been compacted.")
-                        .withDetail("To watch from the oldest available revision, use --rev " + oldest + ".");
-                throw ProblemType.COMPACTED.toException(notice, e);
-            }
             throw toApiException(e, !query.stale());
         } catch (TooManyReadsException e) {
             throw ProblemType.BUSY.toException(Notice.of(e.getMessage() + " Try again later."), e);
-        }
-    }
-
-    @Override
-    public UsersView users() throws ApiException {
-        try {
-            return reader.users();
-        } catch (EtcdException e) {
-            throw toApiException(e, false);
-        }
-    }
-
-    @Override
-    public RolesView roles() throws ApiException {
-        try {
-            return reader.roles();
-        } catch (EtcdException e) {
-            throw toApiException(e, false);
         }
     }
 

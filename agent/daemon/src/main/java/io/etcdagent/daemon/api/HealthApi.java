@@ -3,7 +3,6 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.decision.advice.SpacePlanner;
-import io.etcdagent.daemon.decision.assessment.LocalNode;
 import io.etcdagent.daemon.decision.diagnosis.DiagnosisMonitor;
 import io.etcdagent.daemon.decision.diagnosis.Recommendation;
 import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
@@ -26,16 +25,12 @@ import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
@@ -237,16 +232,5 @@ public final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor
             Thread.currentThread().interrupt();
             throw ProblemType.NOT_READY.toException("The agent is shutting down.");
         }
-    }
-
-    @Override
-    public GatesReport gates() {
-        List<GateView> gates = operations.withPlan(services.gates().dryRun(OperationRequest.of(OperationKind.RESTART)));
-        Optional<LocalNode> local = services.localEtcd().node();
-        return new GatesReport(
-                local.map(localNode -> localNode.member().hex()).orElse(""),
-                local.map(LocalNode::memberName).orElse(""),
-                gates.stream().allMatch(GateView::passed),
-                gates);
     }
 }

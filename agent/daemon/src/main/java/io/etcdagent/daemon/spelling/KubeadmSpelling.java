@@ -119,7 +119,7 @@ public record KubeadmSpelling(String host) implements Spelling {
                 default -> action;
             };
         }
-        return action == Show.GATES ? Show.PROGRESS : action;
+        return action == Show.RESTART_DRY_RUN ? Show.PROGRESS : action;
     }
 
     private static String line(Action action) {

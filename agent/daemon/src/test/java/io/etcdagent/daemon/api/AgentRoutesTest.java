@@ -12,7 +12,6 @@ import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.api.http.UnixListenerFixture;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
-import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
@@ -198,8 +197,6 @@ class AgentRoutesTest {
 
         assertEquals(200, server.curl(HOST + "/v1/keys/%2Fa%2F%FE+").status());
         assertArrayEquals(new byte[] {'/', 'a', '/', (byte) 0xfe, '+'}, ((KeyQuery) api.queries.take()).key());
-        assertEquals(200, server.curl(HOST + "/v1/watch?prefix=%2Fa").status());
-        assertArrayEquals(new byte[] {'/', 'a'}, ((WatchQuery) api.queries.take()).prefix());
 
         for (String target : List.of("keys?consistency=x", "keys?keysOnly=true&valueBytes=1", "prefixes?depth=33")) {
             assertProblem(server.curl(HOST + "/v1/" + target), ProblemType.BAD_REQUEST);
@@ -248,11 +245,11 @@ class AgentRoutesTest {
 
     @Test
     void internalError_exposesOnlyErrorId() throws Exception {
-        api.onGates = () -> {
+        api.onMembers = () -> {
             throw new IllegalStateException("secret");
         };
 
-        Curl.Result response = server.curl(HOST + "/v1/gates");
+        Curl.Result response = server.curl(HOST + "/v1/members");
 
         Problem problem = assertProblem(response, ProblemType.INTERNAL_ERROR);
         assertTrue(problem.detail().matches(".*\\(ID [0-9a-f]{8}\\).*"), problem.detail());

@@ -12,7 +12,6 @@ import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.DiagnosisReport;
-import io.etcdagent.protocol.GatesReport;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HistoryView;
@@ -23,17 +22,12 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.RolesView;
-import io.etcdagent.protocol.RolesView.PermissionView;
-import io.etcdagent.protocol.RolesView.RoleView;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.UnlockRequest;
-import io.etcdagent.protocol.UsersView;
-import io.etcdagent.protocol.UsersView.UserView;
 import io.etcdagent.protocol.Verdict;
 import java.util.List;
 import java.util.Optional;
@@ -81,13 +75,8 @@ public final class FakeAgentApi
         void run(Output output) throws ApiException, ClientDisconnectedException;
     }
 
-    /** Runs inside {@link #gates}, so that a test can make that call block or throw. */
-    public volatile GatesHandler onGates = () -> {};
-
-    @FunctionalInterface
-    public interface GatesHandler {
-        void run() throws ApiException;
-    }
+    /** Runs inside {@link #members}, so that a test can make that call block or throw. */
+    public volatile Runnable onMembers = () -> {};
 
     @Override
     public HealthReport freshHealth() {
@@ -121,6 +110,7 @@ public final class FakeAgentApi
 
     @Override
     public MembersView members() {
+        onMembers.run();
         return Samples.MEMBERS;
     }
 
@@ -132,12 +122,6 @@ public final class FakeAgentApi
     @Override
     public DiagnosisReport diagnosis() {
         return Samples.DIAGNOSIS;
-    }
-
-    @Override
-    public GatesReport gates() throws ApiException {
-        onGates.run();
-        return Samples.GATES;
     }
 
     @Override
@@ -234,17 +218,6 @@ public final class FakeAgentApi
     public void execute(Query query, Output output) throws ApiException, ClientDisconnectedException {
         queries.add(query);
         onQuery.run(output);
-    }
-
-    @Override
-    public UsersView users() {
-        return new UsersView(List.of(new UserView("root", List.of("root"))));
-    }
-
-    @Override
-    public RolesView roles() {
-        return new RolesView(
-                List.of(new RoleView("app", List.of(new PermissionView("readwrite", "L2FwcC8=", "L2FwcDA=")))));
     }
 
     @Override

@@ -16,9 +16,6 @@ import org.junit.jupiter.api.extension.ExtendWith;
 @Tag("ci")
 final class OpenApiIT {
 
-    /** This route is skipped because its response never ends. */
-    private static final String WATCH_ROUTE = "GET /v1/watch";
-
     private final OpenApiSpec spec = new OpenApiSpec();
 
     @Test
@@ -29,7 +26,7 @@ final class OpenApiIT {
         agents.awaitHealthy();
         int requests = 0;
         for (String route : spec.operations().keySet()) {
-            if (!route.startsWith("GET ") || route.equals(WATCH_ROUTE)) {
+            if (!route.startsWith("GET ")) {
                 continue;
             }
             OpenApiSpec.Example example = spec.examples(route).get(0);

@@ -6,7 +6,6 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.Watch;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchListener;
-import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchStream;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
 import io.etcdagent.daemon.etcd.client.KeyPage;
@@ -21,8 +20,6 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
-import io.etcdagent.protocol.RolesView;
-import io.etcdagent.protocol.UsersView;
 import io.etcdagent.simulation.kernel.Scheduler;
 import io.etcdagent.simulation.kernel.SimulatedTime;
 import java.io.IOException;
@@ -458,9 +455,9 @@ public final class SimulatedConnection implements EtcdConnection {
 
     /** Returns no users. Operations make this call only to check their permissions. */
     @Override
-    public UsersView users(Duration timeout) throws EtcdException {
+    public List<String> users(Duration timeout) throws EtcdException {
         run("list users", Scope.USER_ON_VOTERS, timeout, EtcdServer::awaitQuorum);
-        return new UsersView(List.of());
+        return List.of();
     }
 
     // Only the commands that inspect data use the following calls.
@@ -470,7 +467,7 @@ public final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public WatchStream openWatchStream(byte[] prefix, long fromRevision, Duration timeout) {
+    public long oldestRevision(byte[] prefix, Duration timeout) {
         throw notSimulated();
     }
 
@@ -481,11 +478,6 @@ public final class SimulatedConnection implements EtcdConnection {
 
     @Override
     public LeaseInfo lease(LeaseId lease, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
-    public RolesView roles(Duration timeout) {
         throw notSimulated();
     }
 }

@@ -16,7 +16,6 @@ public sealed interface Command {
     enum Report implements Command {
         HEALTH,
         DIAGNOSE,
-        GATES,
         /** The command {@code lock}. */
         LOCK,
         /** The command {@code unlock} without an operation ID. */

@@ -56,7 +56,6 @@ public final class CommandParser {
         return switch (next()) {
             case "health" -> Report.HEALTH;
             case "diagnose" -> Report.DIAGNOSE;
-            case "gates" -> Report.GATES;
             case "lock" -> Report.LOCK;
 
             case "backup" -> flag("now") ? new Command.Backup() : Report.OTHER;

@@ -109,7 +109,8 @@ public record Invocation(String text, Command command, Optional<String> endpoint
         if (report.isPresent()) {
             return switch (report.get()) {
                 case CAUSE, PROGRESS, CHECKS -> Report.HEALTH;
-                case GATES -> Report.GATES;
+                case RESTART_DRY_RUN ->
+                    operation(OperationRequest.of(OperationKind.RESTART).withDryRun(true), false);
                 case LOCK -> Report.LOCK;
                 default -> Report.OTHER;
             };

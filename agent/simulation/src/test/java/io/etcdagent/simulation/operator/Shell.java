@@ -215,12 +215,6 @@ public final class Shell {
                         diagnosis.reasons().stream().map(Reason::id).toList() + " " + diagnosis.summary(),
                         diagnosis.next());
             }
-            case GATES ->
-                format(
-                        Outcome.SUCCEEDED,
-                        CommandParser.parse("etcd-agentctl gates"),
-                        Notice.of("Gates:"),
-                        call(host, api -> api.health().gates()).gates());
             case LOCK, UNLOCK_OPTIONS -> {
                 LockView lock = call(host, api -> api.locks().lock());
                 LockView.DisruptionView record = lock.disruption();

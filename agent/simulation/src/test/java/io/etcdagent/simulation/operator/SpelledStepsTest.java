@@ -170,7 +170,6 @@ class SpelledStepsTest extends CtlFixture {
                 StartRollout.upgrade("3.6.1", "install", true),
                 Call.of(Call.Kind.CANCEL, "op-1"),
                 Call.of(Call.Kind.SHOW_OPERATION, "op-1"),
-                Call.of(Call.Kind.WATCH, "/a b", "--rev", "2"),
                 Call.of(Call.Kind.PAUSE_ROLLOUT),
                 Call.of(Call.Kind.RESUME_ROLLOUT),
                 Call.of(Call.Kind.ABORT_ROLLOUT));

@@ -126,14 +126,18 @@ class MixedVersionsSimulationTest {
             }
             return ids;
         }
+
+        boolean passesGates(SimulatedHost host) throws Exception {
+            assertTrue(fixture.submit(
+                            host, OperationRequest.of(OperationKind.RESTART).withDryRun(true))
+                    .isPresent());
+            fixture.awaitIdle(host);
+            return fixture.lastOperation(host).state() == OperationState.SUCCEEDED;
+        }
     }
 
     private static <T> T call(SimulatedHost host, SimulatedHost.ApiCall<T> call) throws Exception {
         return host.call(call).orElseThrow();
-    }
-
-    private static boolean passesGates(SimulatedHost host) throws Exception {
-        return call(host, api -> api.health().gates()).passed();
     }
 
     @Test
@@ -220,7 +224,7 @@ class MixedVersionsSimulationTest {
             Cluster cluster = new Cluster(scheduler, 3);
             SimulatedHost older = cluster.hosts.get(0);
             SimulatedHost newer = cluster.hosts.get(1);
-            assertTrue(passesGates(older));
+            assertTrue(cluster.passesGates(older));
             cluster.install(newer, KEYS.highWaterMarks());
 
             // An agent publishes its record after each start of etcd.
@@ -231,7 +235,7 @@ class MixedVersionsSimulationTest {
             assertEquals(
                     OperationState.SUCCEEDED,
                     cluster.fixture.lastOperation(newer).state());
-            assertFalse(passesGates(older));
+            assertFalse(cluster.passesGates(older));
             assertThrows(
                     RequestRefusedException.class,
                     () -> older.call(api -> api.rollbackAcceptor().accept("op", "test", List.of(older.name()))));
@@ -239,7 +243,7 @@ class MixedVersionsSimulationTest {
             assertTrue(steps.contains(InvalidValueScanner.COMPARE_VERSIONS), steps::toString);
             assertEquals(NextStep.Condition.OTHER, steps.get(steps.size() - 1).condition(), "the removal is optional");
             cluster.install(older, KEYS.highWaterMarks());
-            assertTrue(passesGates(older));
+            assertTrue(cluster.passesGates(older));
         });
     }
 

@@ -79,22 +79,19 @@ public final class HttpServer implements AutoCloseable {
     /**
      * The resource limits of a server.
      *
-     * @param maxUnboundedBodies the maximum number of concurrent response bodies that continue until the client
-     *     disconnects, such as watches. Event streams do not count. The agent supports only a few concurrent watches,
-     *     so the remote limit must leave capacity for local clients
-     * @param maxBoundedBodies the maximum number of concurrent streamed response bodies of finite length
+     * @param maxBodies the maximum number of concurrent streamed response bodies. Event streams do not count
      */
     public record Limits(
             int maxConnections,
             int maxConnectionsPerClient,
             int maxStreamsPerClient,
-            int maxUnboundedBodies,
-            int maxBoundedBodies,
+
+            int maxBodies,
             Timeouts timeouts) {
 
         /** Returns the limits for local clients, sized for a heap of about 32 MiB. */
         public static Limits local() {
-            return new Limits(64, 64, 64, 64, 6, Timeouts.DEFAULT);
+            return new Limits(64, 64, 64, 6, Timeouts.DEFAULT);
         }
 
         /**
@@ -102,11 +99,11 @@ public final class HttpServer implements AutoCloseable {
          * request or response.
          */
         static Limits remote() {
-            return new Limits(128, 32, 8, 1, 2, Timeouts.DEFAULT);
+            return new Limits(128, 32, 8, 2, Timeouts.DEFAULT);
         }
 
         Limits withMaxConnections(int max) {
-            return new Limits(max, max, maxStreamsPerClient, maxUnboundedBodies, maxBoundedBodies, timeouts);
+            return new Limits(max, max, maxStreamsPerClient, maxBodies, timeouts);
         }
     }
 
@@ -225,31 +222,17 @@ public final class HttpServer implements AutoCloseable {
      * @throws ApiException if a stream limit is reached
      */
     void checkStreamLimits(Caller caller, Response stream) throws ApiException {
-        if (isUnbounded(stream)) {
-            checkLimit(
-                    limits.maxUnboundedBodies(),
-                    "open watches",
-                    handler -> handler.isStreaming(HttpServer::isUnbounded));
-        }
         checkLimit(
                 limits.maxStreamsPerClient(),
                 "open streams for " + caller.client(),
                 handler -> handler.belongsTo(caller) && handler.isStreaming(response -> true));
         checkLimit(MAX_STREAMS, "open streams", handler -> handler.isStreaming(response -> true));
-        if (isBounded(stream)) {
+        if (stream instanceof Response.Body) {
             checkLimit(
-                    limits.maxBoundedBodies(),
+                    limits.maxBodies(),
                     "concurrent data reads",
-                    handler -> handler.isStreaming(HttpServer::isBounded));
+                    handler -> handler.isStreaming(Response.Body.class::isInstance));
         }
-    }
-
-    private static boolean isUnbounded(Response stream) {
-        return stream instanceof Response.Body body && body.unbounded();
-    }
-
-    private static boolean isBounded(Response stream) {
-        return stream instanceof Response.Body body && !body.unbounded();
     }
 
     private void checkLimit(int max, String description, Predicate<RequestHandler> filter) throws ApiException {

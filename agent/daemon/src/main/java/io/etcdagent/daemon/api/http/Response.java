@@ -34,10 +34,8 @@ public sealed interface Response {
     /**
      * A body that is written on a separate thread with backpressure. If the writer fails after the first write, the
      * body is truncated, and a JSON lines body ends with a problem line.
-     *
-     * @param unbounded whether the body continues until the client disconnects
      */
-    record Body(String mediaType, boolean unbounded, BodyWriter writer) implements Response {}
+    record Body(String mediaType, BodyWriter writer) implements Response {}
 
     @FunctionalInterface
     interface BodyWriter {

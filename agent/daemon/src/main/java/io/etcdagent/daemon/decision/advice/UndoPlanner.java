@@ -290,7 +290,7 @@ final class UndoPlanner {
         return Optional.of(
                 canRestartWithoutGates()
                         ? Step.here(when + " restart etcd, while no other member is restarting", Control.RESTART)
-                        : Step.here(when + " see what still stands in the way of a restart", Show.GATES));
+                        : Step.here(when + " see what still stands in the way of a restart", Show.RESTART_DRY_RUN));
     }
 
     private boolean isDown() {

@@ -10,9 +10,6 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
-import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.protocol.RolesView;
-import io.etcdagent.protocol.UsersView;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.ByteBuffer;
@@ -140,12 +137,11 @@ public interface EtcdConnection {
             throws EtcdException;
 
     /**
-     * Opens a pull-based watch on a prefix.
+     * Returns the revision of the latest compaction, or 0 if there has been none.
      *
-     * @param fromRevision the first revision to return, or 0 for future changes only
-     * @param timeout the limit for creating the watch; the watch itself never times out
+     * @param prefix keys that the user may read. Unless one has changed, the call times out instead of returning 0
      */
-    WatchStream openWatchStream(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException;
+    long oldestRevision(byte[] prefix, Duration timeout) throws EtcdException;
 
     /** Lists the leases on this member. Requires etcd 3.3 or later. */
     List<LeaseId> leases(Duration timeout) throws EtcdException;
@@ -157,11 +153,8 @@ public interface EtcdConnection {
      */
     LeaseInfo lease(LeaseId lease, Duration timeout) throws EtcdException;
 
-    /** Lists users, using a linearizable read. Requires the root role if authentication is enabled. */
-    UsersView users(Duration timeout) throws EtcdException;
-
-    /** Lists roles, using a linearizable read. Requires the root role if authentication is enabled. */
-    RolesView roles(Duration timeout) throws EtcdException;
+    /** Lists the names of the users, using a linearizable read. Requires the root role if authentication is enabled. */
+    List<String> users(Duration timeout) throws EtcdException;
 
     Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException;
 
@@ -186,35 +179,6 @@ public interface EtcdConnection {
      * @return a handle that closes the watch without notifying the listener
      */
     Watch watch(String prefix, WatchListener listener);
-
-    /** A pull-based watch. Not thread-safe, except for {@link #close}. */
-    interface WatchStream extends AutoCloseable {
-
-        /** The cluster and member that serve the watch, and the revision at which it was created. */
-        record WatchHeader(ClusterId cluster, MemberId member, long revision) {}
-
-        WatchHeader header();
-
-        /**
-         * Blocks until at least one change is available. Only this call requests more data from etcd, so memory is
-         * bounded to one batch if the caller has finished with the previous one.
-         *
-         * @throws EtcdException if the watch has failed or was closed; of kind {@code COMPACTED} if pending changes
-         *     have been compacted
-         */
-        WatchBatch next() throws EtcdException;
-
-        /**
-         * Like {@link #next()}, but with a deadline.
-         *
-         * @throws EtcdException of kind {@code TIMEOUT} if the deadline expires, after which the watch is unusable
-         */
-        WatchBatch next(Deadline deadline) throws EtcdException;
-
-        /** Cancels the watch. Idempotent and thread-safe. */
-        @Override
-        void close();
-    }
 
     /** Receives the chunks of a snapshot in order, on the calling thread. */
     interface SnapshotReceiver {

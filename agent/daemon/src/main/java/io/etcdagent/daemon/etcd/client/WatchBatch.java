@@ -18,8 +18,6 @@ public final class WatchBatch {
     private final CodedInputStream input;
     private final WatchResponse metadata;
     private boolean hasChanges;
-
-    private boolean deleted;
     private KeyEntry entry = KeyEntry.of(KeyValue.getDefaultInstance());
 
     /** Parses a serialized {@code WatchResponse} and takes ownership of the array. */
@@ -49,7 +47,6 @@ public final class WatchBatch {
             for (int tag = input.readTag(); tag != 0; tag = input.readTag()) {
                 if (WireFormat.getTagFieldNumber(tag) == WatchResponse.EVENTS_FIELD_NUMBER) {
                     Event event = input.readMessage(Event.parser(), ExtensionRegistryLite.getEmptyRegistry());
-                    deleted = event.getType() == Event.EventType.DELETE;
                     entry = KeyEntry.of(event.getKv());
                     return true;
                 }
@@ -59,11 +56,6 @@ public final class WatchBatch {
         } catch (IOException e) {
             throw new IllegalArgumentException("malformed watch event: " + e.getMessage(), e);
         }
-    }
-
-    /** Returns whether the current event is a delete rather than a put. */
-    public boolean isDelete() {
-        return deleted;
     }
 
     public KeyEntry entry() {

@@ -2,22 +2,18 @@ package io.etcdagent.daemon.etcd.grpc;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
-import io.etcd.jetcd.api.ResponseHeader;
 import io.etcd.jetcd.api.WatchCreateRequest;
 import io.etcd.jetcd.api.WatchGrpc;
 import io.etcd.jetcd.api.WatchRequest;
 import io.etcd.jetcd.api.WatchResponse;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.Watch;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchListener;
-import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchStream;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.KeyPage;
 import io.etcdagent.daemon.etcd.client.RawMarshaller;
 import io.etcdagent.daemon.etcd.client.WatchBatch;
 import io.etcdagent.daemon.etcd.grpc.Credentials.RequiredPermission;
 import io.etcdagent.daemon.etcd.grpc.RpcInvoker.BlockingRead;
-import io.etcdagent.daemon.etcd.model.ClusterId;
-import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
@@ -130,27 +126,32 @@ final class EtcdWatch {
         }
     }
 
-    /** Implements {@code EtcdConnection.openWatchStream}. */
-    static WatchStream read(RpcInvoker invoker, byte[] prefix, long fromRevision, Duration timeout)
-            throws EtcdException {
+    /**
+     * Implements {@code EtcdConnection.oldestRevision}. etcd reports that revision only when it cancels a watch that
+     * starts at a compacted revision.
+     */
+    static long readOldestRevision(RpcInvoker invoker, byte[] prefix, Duration timeout) throws EtcdException {
         Deadline deadline = Deadline.after(timeout, System::nanoTime);
-        EtcdWatch watch = new EtcdWatch(invoker, "watch", RequiredPermission.USER_DATA, prefix, fromRevision, deadline);
+        EtcdWatch watch = new EtcdWatch(invoker, "watch", RequiredPermission.USER_DATA, prefix, 1, deadline);
         BlockingClientCall<WatchRequest, WatchBatch> call =
                 ClientCalls.blockingBidiStreamingCall(watch.channel, METHOD, OPTIONS);
         try {
-            WatchBatch firstBatch = watch.readBatch(() -> {
+            // The first response only confirms the watch.
+            watch.readResponse(() -> {
                 // Blocks until the channel is connected.
                 call.write(watch.request, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
                 return call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
             });
-            return watch.new BlockingWatch(call, firstBatch.metadata().getHeader());
+            watch.readResponse(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
+            return 0;
         } catch (EtcdException e) {
-            call.cancel("watch creation failed", e);
-            throw e;
+            return e.oldestRevision().orElseThrow(() -> e);
+        } finally {
+            call.cancel("watch closed", null);
         }
     }
 
-    private WatchBatch readBatch(BlockingRead<WatchBatch> read) throws EtcdException {
+    private void readResponse(BlockingRead<WatchBatch> read) throws EtcdException {
         try {
             WatchBatch batch = RpcInvoker.await(read);
             if (batch == null) {
@@ -159,7 +160,6 @@ final class EtcdWatch {
             if (batch.metadata().getCanceled()) {
                 throw canceledException(batch.metadata());
             }
-            return batch;
         } catch (StatusRuntimeException e) {
             throw toException(e);
         }
@@ -242,51 +242,6 @@ final class EtcdWatch {
         }
 
         private void cancel() {
-            call.cancel("watch closed", null);
-        }
-    }
-
-    /**
-     * A pull-based watch, which bounds memory use by requesting a response only after the previous one is consumed.
-     * etcd buffers the pending changes, and cancels the watch if they are compacted first.
-     */
-    private final class BlockingWatch implements WatchStream {
-
-        private final BlockingClientCall<WatchRequest, WatchBatch> call;
-        private final WatchHeader watchHeader;
-
-        BlockingWatch(BlockingClientCall<WatchRequest, WatchBatch> call, ResponseHeader header) {
-            this.call = call;
-            this.watchHeader = new WatchHeader(
-                    new ClusterId(header.getClusterId()), new MemberId(header.getMemberId()), header.getRevision());
-        }
-
-        @Override
-        public WatchHeader header() {
-            return watchHeader;
-        }
-
-        @Override
-        public WatchBatch next() throws EtcdException {
-            return readChanges(call::read);
-        }
-
-        @Override
-        public WatchBatch next(Deadline deadline) throws EtcdException {
-            return readChanges(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
-        }
-
-        /** Returns the next batch that has changes, skipping progress notifications. */
-        private WatchBatch readChanges(BlockingRead<WatchBatch> read) throws EtcdException {
-            WatchBatch batch = readBatch(read);
-            while (!batch.hasChanges()) {
-                batch = readBatch(read);
-            }
-            return batch;
-        }
-
-        @Override
-        public void close() {
             call.cancel("watch closed", null);
         }
     }

@@ -8,11 +8,6 @@ import com.google.protobuf.WireFormat;
 import io.etcd.jetcd.api.AlarmRequest;
 import io.etcd.jetcd.api.AlarmRequest.AlarmAction;
 import io.etcd.jetcd.api.AuthGrpc;
-import io.etcd.jetcd.api.AuthRoleGetRequest;
-import io.etcd.jetcd.api.AuthRoleGetResponse;
-import io.etcd.jetcd.api.AuthRoleListRequest;
-import io.etcd.jetcd.api.AuthUserGetRequest;
-import io.etcd.jetcd.api.AuthUserGetResponse;
 import io.etcd.jetcd.api.AuthUserListRequest;
 import io.etcd.jetcd.api.ClusterGrpc;
 import io.etcd.jetcd.api.CompactionRequest;
@@ -35,7 +30,6 @@ import io.etcd.jetcd.api.MemberPromoteResponse;
 import io.etcd.jetcd.api.MemberRemoveRequest;
 import io.etcd.jetcd.api.MemberRemoveResponse;
 import io.etcd.jetcd.api.MoveLeaderRequest;
-import io.etcd.jetcd.api.Permission;
 import io.etcd.jetcd.api.RangeRequest;
 import io.etcd.jetcd.api.StatusRequest;
 import io.etcd.jetcd.api.TxnResponse;
@@ -56,11 +50,6 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.protocol.RolesView;
-import io.etcdagent.protocol.RolesView.PermissionView;
-import io.etcdagent.protocol.RolesView.RoleView;
-import io.etcdagent.protocol.UsersView;
-import io.etcdagent.protocol.UsersView.UserView;
 import io.grpc.Context;
 import io.grpc.Context.CancellableContext;
 import io.grpc.ManagedChannel;
@@ -71,10 +60,8 @@ import java.io.IOException;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.Iterator;
 import java.util.List;
-import java.util.Locale;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
@@ -354,8 +341,8 @@ final class GrpcEtcdConnection implements EtcdConnection {
     }
 
     @Override
-    public WatchStream openWatchStream(byte[] prefix, long fromRevision, Duration timeout) throws EtcdException {
-        return EtcdWatch.read(rpc, prefix, fromRevision, timeout);
+    public long oldestRevision(byte[] prefix, Duration timeout) throws EtcdException {
+        return EtcdWatch.readOldestRevision(rpc, prefix, timeout);
     }
 
     @Override
@@ -482,47 +469,9 @@ final class GrpcEtcdConnection implements EtcdConnection {
     }
 
     @Override
-    public UsersView users(Duration timeout) throws EtcdException {
-        Deadline deadline = Deadline.after(timeout, System::nanoTime);
-        AuthUserListRequest listRequest = AuthUserListRequest.getDefaultInstance();
-        List<UserView> users = new ArrayList<>();
-        for (String name : rpc.call(AuthGrpc.getUserListMethod(), listRequest, "user list request", timeout)
-                .getUsersList()) {
-            AuthUserGetRequest getRequest =
-                    AuthUserGetRequest.newBuilder().setName(name).build();
-            AuthUserGetResponse user =
-                    rpc.call(AuthGrpc.getUserGetMethod(), getRequest, "lookup of user " + name, deadline.remaining());
-            users.add(new UserView(name, List.copyOf(user.getRolesList())));
-        }
-        return new UsersView(users);
-    }
-
-    @Override
-    public RolesView roles(Duration timeout) throws EtcdException {
-        Deadline deadline = Deadline.after(timeout, System::nanoTime);
-        AuthRoleListRequest listRequest = AuthRoleListRequest.getDefaultInstance();
-        List<RoleView> roles = new ArrayList<>();
-        for (String name : rpc.call(AuthGrpc.getRoleListMethod(), listRequest, "role list request", timeout)
-                .getRolesList()) {
-            AuthRoleGetRequest getRequest =
-                    AuthRoleGetRequest.newBuilder().setRole(name).build();
-            AuthRoleGetResponse role =
-                    rpc.call(AuthGrpc.getRoleGetMethod(), getRequest, "lookup of role " + name, deadline.remaining());
-            roles.add(new RoleView(
-                    name,
-                    role.getPermList().stream().map(GrpcEtcdConnection::toView).toList()));
-        }
-        return new RolesView(roles);
-    }
-
-    private static PermissionView toView(Permission permission) {
-        return new PermissionView(
-                permission.getPermType().name().toLowerCase(Locale.ROOT),
-                base64(permission.getKey()),
-                base64(permission.getRangeEnd()));
-    }
-
-    private static String base64(ByteString bytes) {
-        return Base64.getEncoder().encodeToString(bytes.toByteArray());
+    public List<String> users(Duration timeout) throws EtcdException {
+        AuthUserListRequest request = AuthUserListRequest.getDefaultInstance();
+        return rpc.call(AuthGrpc.getUserListMethod(), request, "user list request", timeout)
+                .getUsersList();
     }
 }

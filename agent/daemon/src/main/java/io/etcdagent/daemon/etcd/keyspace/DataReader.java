@@ -4,23 +4,18 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
-import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchStream;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.KeyPage;
-import io.etcdagent.daemon.etcd.client.WatchBatch;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
-import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.RolesView;
-import io.etcdagent.protocol.UsersView;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -43,15 +38,9 @@ public final class DataReader {
      * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
      * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB
      * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
-     * negligible memory, and a watch holds one 2 MiB response. In the worst case, three scans and two watches use 17.5
-     * MiB. A read of the database file holds up to 10 MiB, and counts as two.
-     *
-     * <p>Watches have a separate limit, because they can run for days and must not starve other reads.
+     * negligible memory. A read of the database file holds up to 10 MiB, and counts as two.
      */
     private static final int MAX_READS = 3;
-
-    /** The maximum number of concurrent watches. See {@link #MAX_READS} for the memory budget. */
-    private static final int MAX_WATCHES = 2;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
@@ -105,14 +94,6 @@ public final class DataReader {
      *     from the leader
      */
     public record LeasesQuery(boolean stale) implements Query {}
-
-    /**
-     * Streams changes until the client disconnects. See {@link KeysQuery} for the other parameters.
-     *
-     * @param revision the revision to start from, or 0 for new changes only
-     */
-    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
-    public record WatchQuery(byte[] prefix, long revision, int valueBytes) implements Query {}
 
     /**
      * Streams a member's database file, followed by its 32-byte SHA-256.
@@ -169,7 +150,6 @@ public final class DataReader {
     private final LongSupplier nanoClock;
     private final PagePlanner.PageSizes sizes;
     private final Semaphore readPermits = new Semaphore(MAX_READS);
-    private final Semaphore watchPermits = new Semaphore(MAX_WATCHES);
 
     /**
      * Creates a reader.
@@ -204,8 +184,7 @@ public final class DataReader {
             prefixes(prefixes, output);
         } else if (query instanceof LeasesQuery leases) {
             leases(leases.stale(), output);
-        } else if (query instanceof WatchQuery watch) {
-            watch(watch, output);
+
         } else if (query instanceof SnapshotQuery snapshot) {
             snapshot(snapshot.member(), output);
         }
@@ -262,38 +241,8 @@ public final class DataReader {
         });
     }
 
-    void watch(WatchQuery query, Output output)
-            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        runWithPermit(watchPermits, () -> {
-            try (WatchStream changes = members.call(
-                    FIRST_PAGE_TIMEOUT,
-                    (member, timeout) -> member.openWatchStream(query.prefix(), query.revision(), timeout))) {
-                output.onDisconnect(changes::close);
-                WatchStream.WatchHeader header = changes.header();
-                JsonLinesWriter lines = new JsonLinesWriter(output);
-                lines.writeHeader(new InspectHeader(
-                        header.cluster().hex(), header.member().hex(), header.revision(), false));
-                while (true) {
-                    write(changes.next(), query.valueBytes(), lines);
-                }
-            }
-        });
-    }
-
-    /**
-     * Writes one batch of changes. This is a separate method so that the batch can be garbage collected while {@code
-     * watch} waits for the next one.
-     */
-    private static void write(WatchBatch changes, int valueBytes, JsonLinesWriter lines)
-            throws ClientDisconnectedException {
-        while (changes.next()) {
-            lines.writeEvent(changes, valueBytes);
-        }
-        lines.flush();
-    }
-
     void leases(boolean stale, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        runWithPermit(readPermits, () -> {
+        runWithPermit(() -> {
             EtcdConnection member = members.call(FIRST_PAGE_TIMEOUT, (candidate, timeout) -> {
                 if (!stale) {
                     candidate.linearizableRead(timeout);
@@ -340,17 +289,9 @@ public final class DataReader {
         }
     }
 
-    public UsersView users() throws EtcdException {
-        return members.call(FIRST_PAGE_TIMEOUT, EtcdConnection::users);
-    }
-
-    public RolesView roles() throws EtcdException {
-        return members.call(FIRST_PAGE_TIMEOUT, EtcdConnection::roles);
-    }
-
     void snapshot(String member, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        runWithPermit(readPermits, () -> {
+        runWithPermit(() -> {
             try {
                 finder.find(member).snapshot(new SnapshotForwarder(output), SNAPSHOT_TIMEOUT, SNAPSHOT_IDLE_TIMEOUT);
             } catch (ClientDisconnectedException e) {
@@ -384,23 +325,19 @@ public final class DataReader {
         }
     }
 
-    /** A read or watch that holds memory while it runs. */
+    /** A read that holds memory while it runs. */
     private interface ReadTask {
         void run() throws EtcdException, ClientDisconnectedException;
     }
 
-    private void runWithPermit(Semaphore permits, ReadTask task)
-            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        if (!permits.tryAcquire()) {
-            throw new TooManyReadsException(
-                    permits == watchPermits
-                            ? "Too many open watches (limit: " + MAX_WATCHES + ")."
-                            : "Too many concurrent data reads (limit: " + MAX_READS + ").");
+    private void runWithPermit(ReadTask task) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        if (!readPermits.tryAcquire()) {
+            throw new TooManyReadsException("Too many concurrent data reads (limit: " + MAX_READS + ").");
         }
         try {
             task.run();
         } finally {
-            permits.release();
+            readPermits.release();
         }
     }
 
@@ -430,7 +367,7 @@ public final class DataReader {
     private void runScanner(
             EtcdFailover.Call<KeyScanner> opener, PageRequest range, Output output, ResponseWriter writer)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        runWithPermit(readPermits, () -> {
+        runWithPermit(() -> {
             JsonLinesWriter lines = new JsonLinesWriter(output);
             try {
                 writer.write(members.call(FIRST_PAGE_TIMEOUT, opener), lines);
@@ -442,17 +379,13 @@ public final class DataReader {
         });
     }
 
-    /**
-     * Adds the oldest available revision to the exception, provided that the user may watch the keys. etcd reports that
-     * revision only when it cancels a watch that starts at a compacted revision.
-     */
+    /** Adds the oldest available revision to the exception, provided that the user may watch the keys. */
     private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
-        try (WatchStream changes =
-                members.call(CALL_TIMEOUT, (member, timeout) -> member.openWatchStream(prefix, 1, timeout))) {
-            changes.next(Deadline.after(CALL_TIMEOUT, nanoClock));
-            return compacted;
+        try {
+            return compacted.withOldestRevision(
+                    members.call(CALL_TIMEOUT, (member, timeout) -> member.oldestRevision(prefix, timeout)));
         } catch (EtcdException e) {
-            return compacted.withOldestRevision(e.oldestRevision().orElse(0));
+            return compacted;
         }
     }
 }

@@ -4,10 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.UnsafeByteOperations;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.client.KeyEntry;
-import io.etcdagent.daemon.etcd.client.WatchBatch;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.json.Messages;
@@ -82,15 +80,6 @@ final class JsonLinesWriter {
         writeKeyView(key, hasValue, valueBytes);
         writeAscii("}\n");
         flush();
-    }
-
-    /** Writes the current event of a batch. */
-    void writeEvent(WatchBatch changes, int valueBytes) throws ClientDisconnectedException {
-        EventKind kind = changes.isDelete() ? EventKind.DELETE : EventKind.PUT;
-        writeAscii("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");
-        writeKeyView(changes.entry(), !changes.isDelete(), valueBytes);
-        writeAscii("}}");
-        endLine();
     }
 
     /** Writes a lease with its keys. */

@@ -406,7 +406,7 @@ public final class Guard {
             return check(
                     CheckState.WARNING,
                     notice.summary() + " " + describeCause(notice),
-                    NextStep.here("Repeat the restart once the cause is gone. To check", Show.GATES));
+                    NextStep.here("Repeat the restart once the cause is gone. To check", Show.RESTART_DRY_RUN));
         }
         if (localEtcd.spelling().supervisor() == Supervisor.KUBELET) {
             return check(CheckState.OK, "There is no guard for a static pod.");

@@ -78,11 +78,11 @@ class AuthorizationTest {
             List<Process> observers = new ArrayList<>();
             CountDownLatch started = new CountDownLatch(1);
             CountDownLatch release = new CountDownLatch(1);
-            server.api.onGates = () -> {
+            server.api.onMembers = () -> {
                 started.countDown();
                 UnixListenerFixture.await(release);
             };
-            observers.add(curlAsNobody(server, "http://localhost/v1/gates"));
+            observers.add(curlAsNobody(server, "http://localhost/v1/members"));
             started.await();
             for (int i = 0; i < 2 * UnixListenerFixture.MAX_CONNECTIONS; i++) {
                 observers.add(curlAsNobody(server, "-N", "http://localhost/v1/rollouts/current/events"));

@@ -144,20 +144,20 @@ class MisbehavingClientsTest {
 
     @Test
     void pipelining_beyondLimit_disconnectsClient() throws Exception {
-        server.api.onGates = () -> UnixListenerFixture.await(release);
+        server.api.onMembers = () -> UnixListenerFixture.await(release);
         String received =
-                server.connect().send(RawClient.get("/v1/gates").repeat(100)).readToEnd();
+                server.connect().send(RawClient.get("/v1/members").repeat(100)).readToEnd();
         assertEquals(0, countResponses(received), received);
     }
 
     @Test
     void requestInFlight_suspendsReading() throws Exception {
         CountDownLatch started = new CountDownLatch(1);
-        server.api.onGates = () -> {
+        server.api.onMembers = () -> {
             started.countDown();
             UnixListenerFixture.await(release);
         };
-        RawClient client = server.connect().send(RawClient.get("/v1/gates"));
+        RawClient client = server.connect().send(RawClient.get("/v1/members"));
         assertTrue(started.await(60, TimeUnit.SECONDS));
         long maxBytes = 8L * 1024 * 1024;
         long sent = client.sendUntilBlocked("x".repeat(8 * 1024), maxBytes);
@@ -230,17 +230,17 @@ class MisbehavingClientsTest {
     void workerQueue_full_rejectsOnlyExcessRequests() throws Exception {
         reopen(HttpServer.Limits.local());
         CountDownLatch started = new CountDownLatch(UnixListenerFixture.WORKERS);
-        server.api.onGates = () -> {
+        server.api.onMembers = () -> {
             started.countDown();
             UnixListenerFixture.await(release);
         };
         List<RawClient> clients = new ArrayList<>();
         for (int i = 0; i < UnixListenerFixture.WORKERS; i++) {
-            clients.add(server.connect().send(RawClient.get("/v1/gates")));
+            clients.add(server.connect().send(RawClient.get("/v1/members")));
         }
         assertTrue(started.await(60, TimeUnit.SECONDS));
         for (int i = 0; i < UnixListenerFixture.QUEUE_SIZE + 1; i++) {
-            server.connect().send(RawClient.get("/v1/gates"));
+            server.connect().send(RawClient.get("/v1/members"));
         }
         Curl.Result response = server.curl("http://localhost/livez");
         assertEquals(503, response.status());

@@ -98,8 +98,7 @@ public final class TlsListenerFixture implements AutoCloseable {
                         http.maxConnections(),
                         maxConnectionsPerClient,
                         maxStreamsPerClient,
-                        http.maxUnboundedBodies(),
-                        http.maxBoundedBodies(),
+                        http.maxBodies(),
                         http.timeouts()),
                 TlsListener.Limits.defaults().maxHandshakes(),
                 handshakeTimeout);

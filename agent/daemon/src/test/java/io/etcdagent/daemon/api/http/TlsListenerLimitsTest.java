@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.FakeAgentApi;
-import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.testkit.Await;
 import java.io.ByteArrayOutputStream;
@@ -38,10 +37,8 @@ import org.junit.jupiter.params.provider.ValueSource;
 /** Tests the resource limits of the TLS listener. */
 @Tag("ci")
 class TlsListenerLimitsTest {
-
-    private static final String WATCH = TlsClient.get("/v1/watch?prefix=a");
     private static final String EVENTS = TlsClient.get("/v1/operations/5f3a/events");
-    private static final String GATES = TlsClient.get("/v1/gates");
+    private static final String MEMBERS = TlsClient.get("/v1/members");
     private static final String LIVEZ = TlsClient.get("/livez");
 
     /** Long enough not to expire during a test, even on a loaded machine. */
@@ -86,11 +83,11 @@ class TlsListenerLimitsTest {
 
     private TlsClient startBlockedRequest(SSLContext context) throws Exception {
         CountDownLatch started = new CountDownLatch(1);
-        server().api.onGates = () -> {
+        server().api.onMembers = () -> {
             started.countDown();
             UnixListenerFixture.await(release);
         };
-        TlsClient client = connect(context).send(GATES);
+        TlsClient client = connect(context).send(MEMBERS);
         assertTrue(started.await(60, TimeUnit.SECONDS));
         return client;
     }
@@ -193,36 +190,6 @@ class TlsListenerLimitsTest {
         client.send(LIVEZ).readUntil("ok\n");
     }
 
-    @Test
-    void watchLimit_reservesOneForLocalClients() throws Exception {
-        open(TlsListener.Limits.defaults());
-        CountDownLatch disconnected = new CountDownLatch(1);
-        server().api.onQuery = output -> {
-            output.write("first\n".getBytes(StandardCharsets.US_ASCII), 0, 6);
-            if (server().api.queries.remove() instanceof WatchQuery) {
-                output.onDisconnect(disconnected::countDown);
-                UnixListenerFixture.await(release);
-            }
-        };
-        SSLContext operator = client("operator");
-        TlsClient first = connect(operator);
-        first.send(WATCH).readUntil("first");
-
-        assertBusy(
-                "Too many open watches (limit: 1)",
-                connect(client("inspector")).send(WATCH).readUntil("}"));
-        connect(operator).send(TlsClient.get("/v1/keys?prefix=a")).readUntil("0\r\n\r\n");
-
-        first.close();
-        assertTrue(disconnected.await(60, TimeUnit.SECONDS));
-        release.countDown();
-        Await.until(
-                "the watch slot is released",
-                TlsListenerFixture.TIMEOUT,
-                () -> connect(operator).send(WATCH).readUntil("\r\n\r\n"),
-                response -> response.startsWith("HTTP/1.1 200 "));
-    }
-
     /** The agent allows three concurrent reads in total, and remote clients may use two of them. */
     @Test
     void readLimit_reservesOneForLocalClients() throws Exception {
@@ -246,7 +213,7 @@ class TlsListenerLimitsTest {
         SSLContext observer = client("observer");
         startBlockedRequest(observer);
         for (int i = 0; i < 5; i++) {
-            connect(observer).send(GATES);
+            connect(observer).send(MEMBERS);
         }
 
         connect(client("operator")).send(LIVEZ).readUntil("ok\n");
@@ -333,7 +300,7 @@ class TlsListenerLimitsTest {
         open(TlsListener.Limits.defaults());
         List<Throwable> uncaught = new CopyOnWriteArrayList<>();
         CompletableFuture<Thread> worker = new CompletableFuture<>();
-        server().api.onGates = () -> {
+        server().api.onMembers = () -> {
             Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> uncaught.add(error));
             worker.complete(Thread.currentThread());
             try {
@@ -342,7 +309,7 @@ class TlsListenerLimitsTest {
                 UnixListenerFixture.await(release);
             }
         };
-        connect(client("operator")).send(GATES);
+        connect(client("operator")).send(MEMBERS);
         Thread workerThread = worker.get(60, TimeUnit.SECONDS);
 
         server().listener.close();

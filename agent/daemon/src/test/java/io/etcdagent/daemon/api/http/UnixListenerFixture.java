@@ -87,12 +87,7 @@ public final class UnixListenerFixture implements AutoCloseable {
     private static HttpServer.Limits limits(int connections, HttpServer.Timeouts timeouts) {
         HttpServer.Limits defaults = HttpServer.Limits.local();
         return new HttpServer.Limits(
-                connections,
-                connections,
-                defaults.maxStreamsPerClient(),
-                defaults.maxUnboundedBodies(),
-                defaults.maxBoundedBodies(),
-                timeouts);
+                connections, connections, defaults.maxStreamsPerClient(), defaults.maxBodies(), timeouts);
     }
 
     public Curl.Result curl(String... arguments) throws IOException, InterruptedException {

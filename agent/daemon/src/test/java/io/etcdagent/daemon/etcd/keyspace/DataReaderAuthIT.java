@@ -11,7 +11,6 @@ import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
-import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.testkit.Etcdctl;
@@ -96,11 +95,6 @@ class DataReaderAuthIT {
             assertEquals(List.of("/app/a"), keyNames(reader, "/app/"));
             assertDenied("etcd user agent needs read permission", () -> keyNames(reader, "/other/"));
             assertDenied("etcd user agent needs read permission", () -> keyNames(reader, ""));
-            assertDenied(
-                    "etcd user agent needs read permission",
-                    () -> reader.watch(new WatchQuery("/other/".getBytes(UTF_8), 0, 0), new RecordingOutput()));
-            assertDenied("user grant-role agent root", reader::users);
-            assertDenied("user grant-role agent root", reader::roles);
             assertDenied("user grant-role agent root", () -> reader.snapshot("", new RecordingOutput()));
         });
     }
@@ -125,23 +119,7 @@ class DataReaderAuthIT {
     }
 
     @Test
-    void rootUser_readsAllKeysUsersAndRoles() throws Exception {
-        runAs("root", reader -> {
-            assertEquals(List.of("/app/a", "/other/a"), keyNames(reader, ""));
-            assertEquals(
-                    List.of("agent", "root"),
-                    reader.users().users().stream()
-                            .map(user -> user.name())
-                            .sorted()
-                            .toList());
-            var role = reader.roles().roles().stream()
-                    .filter(candidate -> candidate.name().equals("reader"))
-                    .findFirst()
-                    .orElseThrow();
-            assertEquals("read", role.permissions().get(0).access());
-            assertEquals(
-                    Base64.getEncoder().encodeToString("/app/".getBytes(UTF_8)),
-                    role.permissions().get(0).key());
-        });
+    void rootUser_readsAllKeys() throws Exception {
+        runAs("root", reader -> assertEquals(List.of("/app/a", "/other/a"), keyNames(reader, "")));
     }
 }

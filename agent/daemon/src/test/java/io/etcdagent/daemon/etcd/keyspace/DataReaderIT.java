@@ -15,12 +15,10 @@ import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.TooManyReadsException;
-import io.etcdagent.daemon.etcd.keyspace.DataReader.WatchQuery;
 import io.etcdagent.daemon.etcd.keyspace.PagePlanner.PageSizes;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.InspectLine;
-import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
@@ -334,38 +332,6 @@ class DataReaderIT {
             }
         }
         throw new AssertionError("no such lease in " + output.lines());
-    }
-
-    @Test
-    void watch_streamsChangesInOrderUntilDisconnect() throws Exception {
-        RecordingOutput output = new RecordingOutput();
-        FutureTask<Boolean> watch =
-                task(() -> reader(PageSizes.DEFAULT).watch(new WatchQuery("/w/".getBytes(UTF_8), 0, 3), output));
-        new Thread(watch).start();
-        Await.until("the watch is established", TIMEOUT, () -> output.lines().size() == 1);
-        long put = writer.put("/w/a", "value").flush();
-        long unrelated = writer.put("/elsewhere", "value").flush();
-        long deleted = writer.delete("/w/a".getBytes(UTF_8));
-        assertTrue(put < unrelated && unrelated < deleted);
-        List<InspectLine> lines =
-                Await.until("both events are written", TIMEOUT, output::lines, received -> received.size() == 3);
-        var first = Objects.requireNonNull(lines.get(1).event());
-        var second = Objects.requireNonNull(lines.get(2).event());
-        String key = Base64.getEncoder().encodeToString("/w/a".getBytes(UTF_8));
-        assertEquals(EventKind.PUT, first.kind());
-        assertEquals(
-                new KeyView(key, put, put, 1, null, 5L, Base64.getEncoder().encodeToString("val".getBytes(UTF_8))),
-                first.key());
-        assertEquals(EventKind.DELETE, second.kind());
-        assertEquals(new KeyView(key, 0, deleted, 0, null, null, null), second.key());
-
-        output.disconnect();
-        assertThrows(ExecutionException.class, () -> watch.get(60, TimeUnit.SECONDS));
-        Await.until(
-                "etcd has released the watch",
-                TIMEOUT,
-                () -> member().metric("etcd_debugging_mvcc_watcher_total", ""),
-                watchers -> watchers == 0);
     }
 
     /** Each read holds memory while it runs, so concurrency is limited. */
