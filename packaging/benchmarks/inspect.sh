@@ -17,7 +17,7 @@ Results are medians of three rounds (--rounds). Targets: at least as fast as etc
 Uses the binary built by packaging/package.sh.
 
 Then adds 800,000 keys (--file-keys; 0 skips this part) with 1000-byte values, for a database of about 1 GB, stops the
-member, and compares etcd-agentctl db prefixes with reading the cached file once. Target: at most twice as long.
+member, and compares etcd-agentctl prefixes --file with reading the cached file once. Target: at most twice as long.
 
 The benchmark fails if a key is missing, but not if it misses a performance target.
 END
@@ -131,11 +131,11 @@ benchmark_database_file() {
     expected='/payload/'
     for ((round = 0; round < rounds; round++)); do
         measure file-read dd if="$file" of=/dev/null bs=1M status=none >/dev/null
-        [ "$(measure file-prefixes "$ctl_program" db prefixes --file "$file")" -ge 1 ] || die "etcd-agentctl db prefixes did not list the keys"
+        [ "$(measure file-prefixes "$ctl_program" prefixes --file "$file")" -ge 1 ] || die "etcd-agentctl prefixes --file did not list the keys"
     done
     echo "database file, $(($(stat -c %s "$file") / 1048576)) MiB, median of $rounds:"
     print_row file-read 'sequential read (dd bs=1M)'
-    print_row file-prefixes 'etcd-agentctl db prefixes'
+    print_row file-prefixes 'etcd-agentctl prefixes --file'
     awk -v value="$(median file-prefixes)" -v baseline="$(median file-read)" 'BEGIN {
         printf "  %.1f x the sequential read: %s\n", value / baseline, (value / baseline <= 2 ? "target met (2)" : "TARGET MISSED (2)") }'
 }

@@ -136,7 +136,7 @@ scenario_cause_is_forked_log() {
     assert queue_etcd_start host3 || return 1
     assert for_each_host start_agent || return 1
     shows_first_screen host3 'may have writes that the cluster lacks' || return 1
-    assert exits_with 0 on_host host3 sh -c "$(grep -o 'etcd-agentctl db keys.*' <<<"$output")" || return 1
+    assert exits_with 0 on_host host3 sh -c "$(grep -o 'etcd-agentctl keys --file.*' <<<"$output")" || return 1
     assert output_contains /only-on-host3/15 || return 1
     shows_first_screen host1 'may have writes that the cluster lacks' || return 1
     shows_first_screen host3 'etcd-agentctl recover' || return 1

@@ -192,7 +192,7 @@ scenario_evidence_divergence_without_majority() {
             assert screen_matches "$name" 'host1 at revision [0-9]+, host2 at revision [0-9]+, host3 at revision [0-9]+' &&
             run_printed_step "$name" "save the data of $name" || return 1
     done
-    assert [ "$(on_host host1 sh -c 'etcd-agentctl db keys --file suspect-*.db /missed/' | grep -c /missed/host)" = 90 ] &&
+    assert [ "$(on_host host1 sh -c 'etcd-agentctl keys --file suspect-*.db /missed/' | grep -c /missed/host)" = 90 ] &&
         assert exits_with 3 ctl host1 stop --dry-run && assert exits_with 0 ctl host1 backup now || return 1
     # With its former database, a member applies the skipped entries. The first one completes a majority.
     for name in host2 host3; do

@@ -155,7 +155,7 @@ scenario_names_outside_ascii() {
     assert exits_with 0 ctl_in "$work" '' prefixes /ä || return 1
     assert output_contains /ä/ || return 1
     assert exits_with 0 ctl_in "$work" '' db check --file ä.db || return 1
-    assert exits_with 0 ctl_in "$work" '' db get --file ä.db /ä/日本 || return 1
+    assert exits_with 0 ctl_in "$work" '' get --file ä.db /ä/日本 || return 1
     assert output_contains Größe || return 1
     assert exits_with 0 ctl_in "$work" '' backup now || return 1
     assert on_host "$victim" sh -c 'test -s "$1"/etcd-*.db' sh "$backups" || return 1

@@ -22,7 +22,7 @@ scenario_remote_portable_archive() {
     output=$(on_admin /root/ctl health 2>&1)
     assert output_contains '--host ssh://' && assert exits_with 0 on_admin /root/ctl --host ssh://host1,ssh://host2,ssh://host3 health &&
         assert exits_with 0 on_admin env LC_ALL=C /root/ctl --host ssh://host1 snapshot /root/ä.db &&
-        assert exits_with 0 on_admin /root/ctl db keys --file /root/ä.db || return 1
+        assert exits_with 0 on_admin /root/ctl keys --file /root/ä.db || return 1
     # ssh forwards the caller's locale, not the one that the launcher has chosen.
     expected_down=(host2)
     assert exits_with 0 on_admin env LC_ALL=POSIX /root/ctl --host ssh://host2 restart --settle 0 -- sh -c 'echo "<$1,$LC_ALL>"' sh 日本 || return 1

@@ -697,6 +697,29 @@ paths:
               schema: { $ref: "#/components/schemas/KeyResponse" }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/keys/{key}/history:
+    parameters:
+      - name: key
+        in: path
+        required: true
+        description: The percent-encoded key.
+        example: app/one
+        schema: { type: string }
+    get:
+      operationId: keyHistory
+      x-role: inspect
+      summary: List the changes to a key since the last compaction, oldest first
+      description: |
+        Uses the same line format as /v1/keys, with an event for each put and deletion. The agent reads its own member's
+        database, so that member must be running. If authentication is enabled, the agent's etcd user must have the root
+        role. A history of more than 4 MiB ends with a `conflict` problem.
+      parameters:
+        - $ref: "#/components/parameters/Revision"
+        - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200": { $ref: "#/components/responses/Lines" }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/prefixes:
     get:
       operationId: prefixes

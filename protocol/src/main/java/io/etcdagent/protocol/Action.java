@@ -217,11 +217,12 @@ public sealed interface Action {
         }
     }
 
-    /** Runs a subcommand of {@code etcd-agentctl db}. That reads the file itself, so it takes no {@code --host}. */
+    /** Runs {@code keys} or a subcommand of {@code db} on a file. That needs no agent, so it takes no {@code --host}. */
     record ReadDatabase(String subcommand, Path file) implements Portable {
         @Override
         public String line() {
-            return Ctl.PROGRAM + " db " + subcommand + " --file " + ShellWords.quote(file);
+            String command = subcommand.equals("keys") ? subcommand : "db " + subcommand;
+            return Ctl.PROGRAM + " " + command + " --file " + ShellWords.quote(file);
         }
 
         @Override

@@ -84,6 +84,11 @@ public final class Routes {
         return KEYS + '/' + percentEncode(key);
     }
 
+    /** Returns the path of the changes to a key. */
+    public static String keyHistory(byte[] key) {
+        return key(key) + "/history";
+    }
+
     /** Encodes arbitrary bytes as a path segment or a query parameter value. */
     public static String percentEncode(byte[] bytes) {
         // URLEncoder implements form encoding, which turns a space into "+". Dots are encoded to avoid ".." segments.

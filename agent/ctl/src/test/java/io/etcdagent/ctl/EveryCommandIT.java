@@ -50,7 +50,7 @@ final class EveryCommandIT extends CtlFixture {
 
     /** What the manual documents as JSON Lines, under SCRIPTS. */
     private static final Pattern STREAM =
-            Pattern.compile("(?s)(db )?(keys|leases|get .*--(prefix|history))\\b.*|rollout watch\\b.*");
+            Pattern.compile("(?s)(keys|leases|get .*--(prefix|history))\\b.*|rollout watch\\b.*");
 
     /** A command of ours in quotes, or at the start of a line, a step or a part of a shell command. */
     private static final Pattern PRINTED_COMMAND = Pattern.compile("(?m)'etcd-agentctl ([^'\\n]+)'"

@@ -172,8 +172,9 @@ final class RemoteCtlTest extends CtlFixture {
 
     @Test
     void host_commandReadsLocalFiles_isRejected() {
-        assertUsageError("does not support --host", "db check --host db1 --file " + directory.resolve("db"));
-        assertUsageError("does not support --host", "wal summary --host db1 --dir " + directory);
+        assertUsageError("--host cannot be used", "keys --host db1 --file " + directory.resolve("db"));
+        assertUsageError("--host cannot be used", "db check --host db1 --file " + directory.resolve("db"));
+        assertUsageError("--host cannot be used", "wal summary --host db1 --dir " + directory);
     }
 
     private void assertUsageError(String expectedError, String line) {

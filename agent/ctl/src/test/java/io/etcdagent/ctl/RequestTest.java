@@ -133,7 +133,7 @@ final class RequestTest extends CtlFixture {
             health                                   | /v1/health?fresh=true
             get /\\x00                               | /v1/keys/%2F%00
             keys /a\\\\b\\x01                        | /v1/keys?prefix=%2Fa%5Cb%01
-            keys --consistency=s --rev 7 --keys-only | /v1/keys?prefix=&revision=7&consistency=s&keysOnly=true
+            keys --consistency=s --rev 7 --keys-only | /v1/keys?consistency=s&prefix=&revision=7&keysOnly=true
             leases --consistency=s                   | /v1/leases?consistency=s
             prefixes /x                                | /v1/prefixes?prefix=%2Fx
             prefixes --depth 3                         | /v1/prefixes?prefix=&depth=3

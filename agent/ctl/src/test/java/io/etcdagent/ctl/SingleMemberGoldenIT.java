@@ -6,6 +6,8 @@ import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.client.AgentClient;
+import io.etcdagent.protocol.client.Download;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -57,11 +59,32 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "prefixes /none/");
             cluster.run(node, "leases");
 
-            etcdctl.run("del", "/app/large");
+            etcdctl.run("del", "/app/config");
+            cluster.comment("/app/config was deleted.");
+            cluster.run(node, "get /app/config --history");
+            cluster.run(node, "get /app/config --history --rev " + firstRevision + " -o json");
+            cluster.run(node, "get /app/ --history");
+            for (int i = 0; i < 40; i++) {
+                etcdctl.run("put", "/busy", "x".repeat(110_000));
+            }
+            cluster.run(node, "get /busy --history");
+
+            // The database is now too large for the buffers, so these downloads stay open.
+            AgentClient client = node.agent().client();
+            Download first = client.snapshot("", TIMEOUT);
+            Download second = client.snapshot("", TIMEOUT);
+            try (first;
+                    second) {
+                cluster.comment("Two snapshots are being downloaded, and a read of the file counts as two.");
+                cluster.run(node, "get /app/config --history");
+            }
+            node.agent().restart();
+            cluster.awaitIdle();
 
             etcdctl.run("compact", Long.toString(etcdctl.revision()));
             cluster.comment("The history was compacted.");
             cluster.run(node, "keys /app/ --rev " + firstRevision);
+            cluster.run(node, "get /app/config --history --rev " + firstRevision);
 
             etcdctl.run("user", "add", "root:secret");
             etcdctl.run("auth", "enable");

@@ -8,10 +8,17 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.EventKind;
+import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
+import io.etcdagent.protocol.client.DataQuery;
+import io.etcdagent.protocol.client.DataStream;
 import io.etcdagent.protocol.client.Download;
+import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.KeyWriter;
 import io.etcdagent.testkit.TestAgent;
@@ -20,6 +27,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Random;
 import java.util.regex.Matcher;
@@ -106,6 +114,73 @@ final class DataApiIT {
                             agent, KeyListing.prefixQuery("/history").revision(oldestRevision - 1)))
                     .detail();
             assertTrue(listError.contains("with revision " + oldestRevision + " or later"), listError);
+        }
+    }
+
+    /** Returns each change as its revision, followed by the size of its value or by "deleted". */
+    private static List<String> readHistory(TestAgent agent, String key, DataQuery query) throws AgentException {
+        List<String> changes = new ArrayList<>();
+        try (DataStream lines = agent.client().keyHistory(key.getBytes(UTF_8), query, TIMEOUT)) {
+            for (InspectLine line = lines.next(); line.trailer() == null; line = lines.next()) {
+                EventView event = Objects.requireNonNull(line.event());
+                String value = Objects.requireNonNullElse(event.key().value(), "");
+                changes.add(event.key().modRevision() + " "
+                        + (event.kind() == EventKind.DELETE
+                                ? "deleted"
+                                : Base64.getDecoder().decode(value).length));
+            }
+        }
+        return changes;
+    }
+
+    @Test
+    void keyHistory_deletedAndCompacted_listsWhatEtcdStillHas(TestAgents agents) throws Exception {
+        try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
+            TestAgent agent = agents.get(1);
+            long first = writer.put("/past", "1").flush();
+            long second = writer.put("/past", "22").flush();
+            long other = writer.put("/past/other", "333").flush();
+            long deleted = writer.delete("/past".getBytes(UTF_8));
+
+            assertEquals(
+                    List.of(first + " 1", second + " 2", deleted + " deleted"),
+                    readHistory(agent, "/past", DataQuery.all()));
+            assertEquals(
+                    List.of(first + " 1"),
+                    readHistory(agent, "/past", DataQuery.all().revision(first)));
+            assertEquals(List.of(), readHistory(agent, "/pas", DataQuery.all()));
+
+            writer.compact(other);
+            Await.until(
+                    "only the value at the compaction and the deletion remain",
+                    TIMEOUT,
+                    () -> readHistory(agent, "/past", DataQuery.all()),
+                    List.of(second + " 2", deleted + " deleted")::equals);
+            String error = expectProblem(
+                            () -> readHistory(agent, "/past", DataQuery.all().revision(first)))
+                    .detail();
+            assertTrue(error.contains("with revision " + other + " or later"), error);
+        }
+    }
+
+    /** The database becomes too large to be read from the snapshot's stream, so this reads the member's file. */
+    @Test
+    void keyHistory_largeValues_areWholeUpToTheLimit(TestAgents agents) throws Exception {
+        try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
+            List<String> changes = new ArrayList<>();
+            long revision = 0;
+            for (int i = 0; i < 5; i++) {
+                revision = writer.put("/large".getBytes(UTF_8), new byte[1_000_000], 0)
+                        .flush();
+                changes.add(revision + " 1000000");
+            }
+
+            assertEquals(
+                    changes.subList(0, 4),
+                    readHistory(agents.get(0), "/large", DataQuery.all().revision(revision - 1)));
+            String error = expectProblem(() -> readHistory(agents.get(0), "/large", DataQuery.all()))
+                    .detail();
+            assertTrue(error.contains("exceeds the agent's limit"), error);
         }
     }
 

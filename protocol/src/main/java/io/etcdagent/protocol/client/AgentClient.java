@@ -240,6 +240,11 @@ public final class AgentClient {
         }
     }
 
+    /** Lists the changes to a key since the last compaction, oldest first. */
+    public DataStream keyHistory(byte[] key, DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.keyHistory(key) + query, idleTimeout);
+    }
+
     /** Lists the key count and size per prefix, largest first. */
     public DataStream prefixes(DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.PREFIXES + query, idleTimeout);

@@ -162,8 +162,8 @@ public final class AgentOptions {
      */
     public void requireLocalHost() throws CommandException {
         if (host != null) {
-            throw usage("This command reads local files and does not support --host. Run it on that host, or copy the"
-                    + " files.");
+            throw usage(
+                    "Files are read on this machine, so --host cannot be used. Run the command on that host, or copy the files.");
         }
     }
 

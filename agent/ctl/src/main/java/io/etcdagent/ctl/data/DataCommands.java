@@ -3,10 +3,10 @@ package io.etcdagent.ctl.data;
 import static io.etcdagent.ctl.core.CommandException.usage;
 import static io.etcdagent.ctl.core.EtcdAgentCtl.IDLE_TIMEOUT;
 
-import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.data.KeyPrinter.Column;
 import io.etcdagent.ctl.data.ValuePrinter.Absence;
 import io.etcdagent.ctl.terminal.KeyFormat;
@@ -16,6 +16,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataQuery;
 import io.etcdagent.protocol.client.DataStream;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
 import java.util.OptionalInt;
@@ -27,10 +28,63 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The commands that read the keyspace through an agent. {@link DbCommand} offers the same commands for a file. */
+/** The commands that read the keyspace through an agent, or from a {@link DatabaseFile}. */
 public final class DataCommands {
 
     private DataCommands() {}
+
+    /** A command that reads from an agent, unless it is given a file. */
+    abstract static class ReadCommand implements Subcommand {
+
+        /** The read consistency, with the same values as {@code etcdctl --consistency}. */
+        enum ConsistencyLevel {
+            /** Linearizable: confirmed by a quorum. */
+            L,
+            /** Serializable: served from the local member's data. */
+            S;
+
+            @Override
+            public String toString() {
+                return name().toLowerCase(Locale.ROOT);
+            }
+        }
+
+        @Option(
+                names = "--consistency",
+                paramLabel = "l|s",
+                description =
+                        "l (linearizable, default) needs a quorum; s (serializable) does not, but may return stale data")
+        private @Nullable ConsistencyLevel consistency;
+
+        @Option(
+                names = "--file",
+                paramLabel = "FILE",
+                description = "Read a snapshot, a backup or member/snap/db, without etcd or an agent")
+        private @Nullable Path file;
+
+        @Override
+        public boolean worksOnAnyMember() {
+            // No agent is contacted for a file, even if a variable lists some.
+            return file == null;
+        }
+
+        @Override
+        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+            if (file == null) {
+                return readAgent(
+                        ctl, consistency == ConsistencyLevel.S ? DataQuery.all().stale() : DataQuery.all());
+            }
+            if (consistency != null) {
+                throw usage("--consistency applies to a running cluster, so it cannot be used with --file.");
+            }
+            return readFile(ctl, new DatabaseFile(ctl, file));
+        }
+
+        /** Reads from the selected agent, with a query that has only the consistency so far. */
+        abstract ExitCode readAgent(EtcdAgentCtl ctl, DataQuery all) throws AgentException, CommandException;
+
+        abstract ExitCode readFile(EtcdAgentCtl ctl, DatabaseFile database) throws AgentException, CommandException;
+    }
 
     @Command(
             name = "keys",
@@ -38,14 +92,18 @@ public final class DataCommands {
                 "List keys with the sizes of their values",
                 "Unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in PREFIX."
             },
-            footer = {"  etcd-agentctl keys /registry/pods/", "  etcd-agentctl keys --consistency=s --keys-only"})
-    public static final class KeysCommand implements ClusterCommand {
+            footer = {
+                "  etcd-agentctl keys /registry/pods/",
+                "  etcd-agentctl keys --consistency=s --keys-only",
+                "  etcd-agentctl keys /registry/pods/ --file etcd.db"
+            })
+    public static final class KeysCommand extends ReadCommand {
 
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
 
-        @Mixin
-        private final DetailOption detail = new DetailOption();
+        @Option(names = "--detail", description = "Also show the revisions, the version and the lease")
+        private boolean detail;
 
         @Option(names = "--keys-only", description = "Do not read values. Sizes (and leases on etcd 3.7) are omitted")
         private boolean keysOnly;
@@ -53,20 +111,24 @@ public final class DataCommands {
         @Mixin
         private final RevisionOption revision = new RevisionOption();
 
-        @Mixin
-        private final ConsistencyOption consistency = new ConsistencyOption();
-
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
+        ExitCode readAgent(EtcdAgentCtl ctl, DataQuery all) throws AgentException, CommandException {
             byte[] prefixBytes = prefix.bytes();
-            DataQuery baseQuery =
-                    consistency.applyTo(revision.applyTo(DataQuery.all().prefix(prefixBytes)));
+            DataQuery baseQuery = revision.applyTo(all.prefix(prefixBytes));
             DataQuery query = keysOnly ? baseQuery.keysOnly() : baseQuery;
             return new KeyPrinter(ctl)
-                    .printKeys(
-                            KeySource.fromAgent(ctl.agent().keys(query, IDLE_TIMEOUT)),
-                            prefixBytes,
-                            detail.columns(!keysOnly));
+                    .printKeys(KeySource.fromAgent(ctl.agent().keys(query, IDLE_TIMEOUT)), prefixBytes, columns());
+        }
+
+        @Override
+        ExitCode readFile(EtcdAgentCtl ctl, DatabaseFile database) throws AgentException, CommandException {
+            return database.printKeys(prefix.bytes(), revision.requested(), keysOnly, columns());
+        }
+
+        private List<Column> columns() {
+            return Stream.of(Column.values())
+                    .filter(column -> column == Column.SIZE ? !keysOnly : detail)
+                    .toList();
         }
     }
 
@@ -81,12 +143,13 @@ public final class DataCommands {
             footer = {
                 "  etcd-agentctl get /registry/namespaces/default",
                 "  etcd-agentctl get /service/ --prefix",
+                "  etcd-agentctl get /service/web --history",
                 "  etcd-agentctl get /blob --raw > blob"
             })
-    public static final class GetCommand implements ClusterCommand {
+    public static final class GetCommand extends ReadCommand {
 
-        @Mixin
-        private final KeyParameter key = new KeyParameter();
+        @Parameters(paramLabel = "KEY", description = "The key to show")
+        private String key = "";
 
         @Mixin
         private final ValueOptions value = new ValueOptions();
@@ -94,22 +157,37 @@ public final class DataCommands {
         @Mixin
         private final RevisionOption revision = new RevisionOption();
 
-        @Mixin
-        private final ConsistencyOption consistency = new ConsistencyOption();
-
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            value.validate(ctl);
-            byte[] name = key.bytes(value.prefix);
-            DataQuery query = consistency.applyTo(revision.applyTo(DataQuery.all()));
+        ExitCode readAgent(EtcdAgentCtl ctl, DataQuery all) throws AgentException, CommandException {
+            byte[] name = parseArguments(ctl);
+            DataQuery query = revision.applyTo(all);
             ValuePrinter printer = new ValuePrinter(ctl, value);
             if (value.prefix) {
                 DataStream keys = ctl.agent().keys(query.prefix(name).valueBytes(Integer.MAX_VALUE), IDLE_TIMEOUT);
-                return printer.print(KeySource.fromAgent(keys), /* isSingle= */ false, name, Absence.UNKNOWN);
+                return printer.print(KeySource.fromAgent(keys), name, Absence.UNKNOWN);
+            }
+            if (value.history) {
+                Absence absence = new Absence(0, hasKeys(ctl, query.prefix(name)));
+                return printer.print(
+                        KeySource.fromAgent(ctl.agent().keyHistory(name, query, IDLE_TIMEOUT)), name, absence);
             }
             KeyResponse response = ctl.agent().key(name, query);
             boolean isPrefix = response.key() == null && hasKeys(ctl, query.prefix(name));
-            return printer.print(KeySource.fromAgent(response), /* isSingle= */ true, name, new Absence(0, isPrefix));
+            return printer.print(KeySource.fromAgent(response), name, new Absence(0, isPrefix));
+        }
+
+        @Override
+        ExitCode readFile(EtcdAgentCtl ctl, DatabaseFile database) throws AgentException, CommandException {
+            return database.printValues(parseArguments(ctl), revision.requested(), value);
+        }
+
+        /** Checks the arguments, and returns the key. */
+        private byte[] parseArguments(EtcdAgentCtl ctl) throws CommandException {
+            value.validate(ctl);
+            if (key.isEmpty() && !value.prefix) {
+                throw usage("KEY must not be empty.");
+            }
+            return parseKey(key);
         }
 
         private static boolean hasKeys(EtcdAgentCtl ctl, DataQuery query) throws CommandException {
@@ -133,28 +211,43 @@ public final class DataCommands {
                         + " shown with a warning."
             },
             footer = {"  etcd-agentctl prefixes", "  etcd-agentctl prefixes --depth 1 /registry/"})
-    public static final class PrefixesCommand implements ClusterCommand {
+    public static final class PrefixesCommand extends ReadCommand {
 
         @Mixin
         private final PrefixParameter prefix = new PrefixParameter();
 
-        @Mixin
-        private final DepthOption depth = new DepthOption();
+        @Option(
+                names = "--depth",
+                paramLabel = "N",
+                description = "List all prefixes N levels down (default: the largest, at any level)")
+        private @Nullable Integer depth;
 
         @Mixin
         private final RevisionOption revision = new RevisionOption();
 
-        @Mixin
-        private final ConsistencyOption consistency = new ConsistencyOption();
+        @Override
+        ExitCode readAgent(EtcdAgentCtl ctl, DataQuery all) throws AgentException, CommandException {
+            byte[] prefixBytes = prefix.bytes();
+            OptionalInt levels = levels();
+            DataQuery baseQuery = revision.applyTo(all.prefix(prefixBytes));
+            DataQuery query = levels.isPresent() ? baseQuery.depth(levels.getAsInt()) : baseQuery;
+            return printer(ctl).print(KeySource.fromAgent(ctl.agent().prefixes(query, IDLE_TIMEOUT)), prefixBytes);
+        }
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            byte[] prefixBytes = prefix.bytes();
-            DataQuery query = consistency.applyTo(
-                    revision.applyTo(depth.applyTo(DataQuery.all().prefix(prefixBytes))));
-            return new PrefixPrinter(
-                            ctl, depth.levels().isEmpty(), revision.requested().isPresent())
-                    .print(KeySource.fromAgent(ctl.agent().prefixes(query, IDLE_TIMEOUT)), prefixBytes);
+        ExitCode readFile(EtcdAgentCtl ctl, DatabaseFile database) throws AgentException, CommandException {
+            return database.printPrefixes(prefix.bytes(), revision.requested(), levels(), printer(ctl));
+        }
+
+        private OptionalInt levels() throws CommandException {
+            if (depth != null && (depth < 0 || depth > PrefixSizes.MAX_DEPTH)) {
+                throw usage("--depth must be between 0 and " + PrefixSizes.MAX_DEPTH + ".");
+            }
+            return depth == null ? OptionalInt.empty() : OptionalInt.of(depth);
+        }
+
+        private PrefixPrinter printer(EtcdAgentCtl ctl) throws CommandException {
+            return new PrefixPrinter(ctl, depth == null, revision.requested().isPresent());
         }
     }
 
@@ -162,16 +255,17 @@ public final class DataCommands {
             name = "leases",
             description = "List leases and their keys",
             footer = {"  etcd-agentctl leases", "  etcd-agentctl leases --consistency=s"})
-    public static final class LeasesCommand implements ClusterCommand {
-
-        @Mixin
-        private final ConsistencyOption consistency = new ConsistencyOption();
+    public static final class LeasesCommand extends ReadCommand {
 
         @Override
-        public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            DataQuery query = consistency.applyTo(DataQuery.all());
+        ExitCode readAgent(EtcdAgentCtl ctl, DataQuery all) throws AgentException, CommandException {
             return new KeyPrinter(ctl)
-                    .printLeases(KeySource.fromAgent(ctl.agent().leases(query, IDLE_TIMEOUT)));
+                    .printLeases(KeySource.fromAgent(ctl.agent().leases(all, IDLE_TIMEOUT)));
+        }
+
+        @Override
+        ExitCode readFile(EtcdAgentCtl ctl, DatabaseFile database) throws AgentException, CommandException {
+            return database.printLeases();
         }
     }
 
@@ -189,21 +283,8 @@ public final class DataCommands {
         }
     }
 
-    static final class KeyParameter {
-
-        @Parameters(paramLabel = "KEY", description = "The key to show")
-        private String key = "";
-
-        byte[] bytes(boolean isPrefix) throws CommandException {
-            if (key.isEmpty() && !isPrefix) {
-                throw usage("KEY must not be empty.");
-            }
-            return parseKey(key);
-        }
-    }
-
     /** Parses a key or prefix argument, which may contain the escapes of {@link KeyFormat}. */
-    static byte[] parseKey(String text) throws CommandException {
+    private static byte[] parseKey(String text) throws CommandException {
         try {
             return KeyFormat.parse(text);
         } catch (IllegalArgumentException e) {
@@ -212,39 +293,6 @@ public final class DataCommands {
                     Notice.of("Invalid escape sequence in '" + text
                             + "'. Write a backslash as \\\\ and a byte as \\xNN."),
                     e);
-        }
-    }
-
-    static final class DetailOption {
-
-        @Option(names = "--detail", description = "Also show the revisions, the version and the lease")
-        private boolean detail;
-
-        List<Column> columns(boolean hasSizes) {
-            return Stream.of(Column.values())
-                    .filter(column -> column == Column.SIZE ? hasSizes : detail)
-                    .toList();
-        }
-    }
-
-    static final class DepthOption {
-
-        @Option(
-                names = "--depth",
-                paramLabel = "N",
-                description = "List all prefixes N levels down (default: the largest, at any level)")
-        private @Nullable Integer depth;
-
-        OptionalInt levels() throws CommandException {
-            if (depth != null && (depth < 0 || depth > PrefixSizes.MAX_DEPTH)) {
-                throw usage("--depth must be between 0 and " + PrefixSizes.MAX_DEPTH + ".");
-            }
-            return depth == null ? OptionalInt.empty() : OptionalInt.of(depth);
-        }
-
-        private DataQuery applyTo(DataQuery query) throws CommandException {
-            OptionalInt levels = levels();
-            return levels.isPresent() ? query.depth(levels.getAsInt()) : query;
         }
     }
 
@@ -270,39 +318,14 @@ public final class DataCommands {
         }
     }
 
-    /** The read consistency, with the same values as {@code etcdctl --consistency}. */
-    static final class ConsistencyOption {
-
-        enum ConsistencyLevel {
-            /** Linearizable: confirmed by a quorum. */
-            L,
-            /** Serializable: served from the local member's data. */
-            S;
-
-            @Override
-            public String toString() {
-                return name().toLowerCase(Locale.ROOT);
-            }
-        }
-
-        @Option(
-                names = "--consistency",
-                paramLabel = "l|s",
-                defaultValue = "l",
-                description =
-                        "l (linearizable, default) needs a quorum; s (serializable) does not, but may return stale data")
-        private ConsistencyLevel level = ConsistencyLevel.L;
-
-        private DataQuery applyTo(DataQuery query) {
-            return level == ConsistencyLevel.S ? query.stale() : query;
-        }
-    }
-
     /** The options that select the values of {@code get}, and control how they are printed. */
     static final class ValueOptions {
 
         @Option(names = "--prefix", description = "Show all keys that begin with KEY")
         boolean prefix;
+
+        @Option(names = "--history", description = "Show every change since the last compaction, including deletions")
+        boolean history;
 
         @Option(names = "--full", description = "Show all of a binary value, not just 512 bytes")
         boolean full;
@@ -313,6 +336,9 @@ public final class DataCommands {
         void validate(EtcdAgentCtl ctl) throws CommandException {
             if (raw && ctl.isJson()) {
                 throw usage("--raw cannot be used with -o json, which prints base64.");
+            }
+            if (history && prefix) {
+                throw usage("--history shows one key, so it cannot be used with --prefix.");
             }
             if (raw && prefix) {
                 throw usage("--raw prints one value, so it cannot be used with --prefix.");

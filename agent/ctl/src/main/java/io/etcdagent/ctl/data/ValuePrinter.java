@@ -45,13 +45,13 @@ final class ValuePrinter {
 
     /**
      * Prints all keys of the source, or else that there are none. A failure is printed and not thrown, so that {@link
-     * DbCommand} can still report any corruption that caused it.
+     * DatabaseFile} can still report any corruption that caused it.
      *
-     * @param isSingle whether the source has at most one key, so that its JSON is a document and not a stream
      * @param absence what else is known if a single key does not exist
      */
-    ExitCode print(KeySource source, boolean isSingle, byte[] name, Absence absence)
-            throws AgentException, CommandException {
+    ExitCode print(KeySource source, byte[] name, Absence absence) throws AgentException, CommandException {
+        // The JSON of a single key is a document, and not a stream.
+        boolean isSingle = !options.prefix && !options.history;
         boolean found = (isSingle && ctl.isJson())
                 ? source.read(ctl, line -> setResult(source, line))
                 : source.print(ctl, this::printLine);

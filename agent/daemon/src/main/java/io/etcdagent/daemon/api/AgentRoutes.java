@@ -10,6 +10,7 @@ import io.etcdagent.daemon.api.http.Router.Endpoint;
 import io.etcdagent.daemon.api.http.Router.Method;
 import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.HistoryQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.LeasesQuery;
@@ -121,6 +122,7 @@ public final class AgentRoutes {
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, this::keys),
                 new Route(Method.GET, Routes.KEYS + "/{key}", Role.INSPECT, Routes.JSON, this::key),
+                data(Routes.KEYS + "/{key}/history", this::keyHistory),
                 data(Routes.PREFIXES, this::prefixes),
                 data(Routes.LEASES, this::leases),
                 new Route(Method.GET, Routes.SNAPSHOT, Role.INSPECT, Routes.OCTET_STREAM, this::snapshot));
@@ -322,6 +324,11 @@ public final class AgentRoutes {
                         revision(request),
                         isSerializable(request),
                         valueBytes(request, Integer.MAX_VALUE)));
+    }
+
+    private Response keyHistory(Request request) throws ApiException {
+        return jsonLines(
+                new HistoryQuery(request.pathVariableBytes("key"), revision(request), isSerializable(request)));
     }
 
     private Response prefixes(Request request) throws ApiException {

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
 import io.etcdagent.daemon.etcd.keyspace.DataReader;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.HistoryQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.Query;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.TooManyReadsException;
 import io.etcdagent.daemon.etcd.keyspace.Output;
@@ -28,6 +29,11 @@ public final class DataApi implements AgentApi.Data {
         try {
             reader.execute(query, output);
         } catch (EtcdException e) {
+            if (query instanceof HistoryQuery && e.kind() == EtcdException.Kind.TOO_LARGE) {
+                NextStep step =
+                        NextStep.here("To save a copy to read with --file", Call.of(Call.Kind.SNAPSHOT, "FILE"));
+                throw ProblemType.CONFLICT.toException(Notice.of(e.getMessage()).withNext(step), e);
+            }
             throw toApiException(e, !query.stale());
         } catch (TooManyReadsException e) {
             throw ProblemType.BUSY.toException(Notice.of(e.getMessage() + " Try again later."), e);

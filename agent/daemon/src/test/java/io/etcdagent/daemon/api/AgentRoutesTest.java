@@ -10,6 +10,7 @@ import io.etcdagent.daemon.api.http.Curl;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.api.http.UnixListenerFixture;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.HistoryQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
@@ -197,6 +198,9 @@ class AgentRoutesTest {
 
         assertEquals(200, server.curl(HOST + "/v1/keys/%2Fa%2F%FE+").status());
         assertArrayEquals(new byte[] {'/', 'a', '/', (byte) 0xfe, '+'}, ((KeyQuery) api.queries.take()).key());
+
+        assertEquals(200, server.curl(HOST + "/v1/keys/%2Fa/history").status());
+        assertArrayEquals(new byte[] {'/', 'a'}, ((HistoryQuery) api.queries.take()).key());
 
         for (String target : List.of("keys?consistency=x", "keys?keysOnly=true&valueBytes=1", "prefixes?depth=33")) {
             assertProblem(server.curl(HOST + "/v1/" + target), ProblemType.BAD_REQUEST);

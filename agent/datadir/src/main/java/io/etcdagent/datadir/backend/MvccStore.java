@@ -2,6 +2,7 @@ package io.etcdagent.datadir.backend;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.UnsafeByteOperations;
 import io.avaje.jsonb.Json;
 import io.etcdagent.datadir.CorruptionCollector;
@@ -59,6 +60,9 @@ public final class MvccStore {
 
     /** The most that an mvccpb.KeyValue has besides its key and value: six tags, each with a varint. */
     private static final int MAX_FRAMING_BYTES = 6 * 11;
+
+    /** About how much memory a {@link Change} takes besides its key and value. */
+    private static final int CHANGE_OVERHEAD_BYTES = 160;
 
     private final BoltFile file;
     private final CorruptionCollector corruptions = new CorruptionCollector();
@@ -459,6 +463,37 @@ public final class MvccStore {
             }
         });
         return new Changes(revision, history);
+    }
+
+    /**
+     * Like {@link #history}, for a caller with little memory. It reads no value of another key.
+     *
+     * @param revision the last revision to include
+     * @param beforeEntry may throw an unchecked exception to abort the read
+     * @return all changes, or empty if they would take more than {@code maxBytes} of memory
+     */
+    public Optional<List<Change>> boundedHistory(long revision, byte[] name, long maxBytes, Runnable beforeEntry)
+            throws IOException, CorruptionException {
+        // The key is the first field of an mvccpb.KeyValue.
+        byte[] keyField = new byte[CodedOutputStream.computeByteArraySize(1, name)];
+        CodedOutputStream.newInstance(keyField).writeByteArray(1, name);
+        ByteString start = ByteString.copyFrom(keyField);
+        List<Change> history = new ArrayList<>();
+        AtomicLong bytes = new AtomicLong();
+        BoltFile.ElementVisitor reader = (page, index) -> {
+            beforeEntry.run();
+            if (page.valueStart(index, start.size()).equals(start)
+                    && mainRevision(page.key(index)) <= revision
+                    && bytes.addAndGet(page.valueLength(index) + CHANGE_OVERHEAD_BYTES) <= maxBytes) {
+                // Copy the entry, so that it does not retain its page.
+                page.visit(
+                        index,
+                        (key, value) ->
+                                history.add(parseChange(key, UnsafeByteOperations.unsafeWrap(value.toByteArray()))));
+            }
+        };
+        file.walk("key", BoltFile.Order.ASCENDING, reader, corruptions);
+        return bytes.get() <= maxBytes ? Optional.of(history) : Optional.empty();
     }
 
     /**

@@ -10,7 +10,12 @@ import io.etcdagent.daemon.etcd.client.KeyPage;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
+import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
+import io.etcdagent.protocol.Durations;
+import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.LeaseView;
@@ -41,6 +46,9 @@ public final class DataReader {
      * negligible memory. A read of the database file holds up to 10 MiB, and counts as two.
      */
     private static final int MAX_READS = 3;
+
+    /** The limit for the history of a key. It is collected in memory, so that a slow client cannot hold etcd's snapshot. */
+    private static final int MAX_HISTORY_BYTES = 4 << 20;
 
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
@@ -77,6 +85,10 @@ public final class DataReader {
      */
     @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
     public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
+
+    /** Lists the changes to a key that the local member still has. See {@link KeyQuery} for the parameters. */
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
+    public record HistoryQuery(byte[] key, long revision, boolean stale) implements Query {}
 
     /**
      * Measures what takes the space. A member without a leader is read as if {@code stale} were set. See {@link
@@ -180,6 +192,8 @@ public final class DataReader {
             keys(keys, output);
         } else if (query instanceof KeyQuery key) {
             key(key, output);
+        } else if (query instanceof HistoryQuery history) {
+            history(history, output);
         } else if (query instanceof PrefixesQuery prefixes) {
             prefixes(prefixes, output);
         } else if (query instanceof LeasesQuery leases) {
@@ -209,6 +223,62 @@ public final class DataReader {
                 lines.flush();
             }
         });
+    }
+
+    /**
+     * Reads the history from the local member's file. etcd's API has it only as a watch, which does not say when the
+     * past ends. The read of the key comes first, because it fixes the revision and checks the permission.
+     */
+    void history(HistoryQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        damage.requireNone();
+        PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), true);
+        runScanner(openerOf(request, output), request, output, (scanner, lines) -> {
+            if (!isLocal(scanner.member())) {
+                throw new EtcdException(
+                        EtcdException.Kind.UNREACHABLE,
+                        "the history is read from the local member, which is not available");
+            }
+            // A read of the file counts as two.
+            runWithPermit(() -> {
+                InspectHeader header = scanner.header();
+                lines.writeHeader(header);
+                List<Change> changes = readHistory(scanner.member(), query.key(), header.revision());
+                for (Change change : changes) {
+                    lines.writeEvent(change);
+                }
+                lines.writeTrailer(changes.size());
+            });
+        });
+    }
+
+    private List<Change> readHistory(EtcdConnection member, byte[] key, long revision) throws EtcdException {
+        Duration timeout = HeldSnapshot.timeoutFor(member.status(CALL_TIMEOUT).dbSize());
+        Deadline deadline = Deadline.after(timeout, nanoClock);
+        Runnable checkDeadline = () -> {
+            if (deadline.isExpired()) {
+                throw new HeldSnapshot.AbortedException();
+            }
+        };
+        try {
+            return HeldSnapshot.read(
+                            member,
+                            local.file().find(),
+                            timeout,
+                            store -> store.boundedHistory(revision, key, MAX_HISTORY_BYTES, checkDeadline))
+                    .orElseThrow(() -> new EtcdException(
+                            EtcdException.Kind.TOO_LARGE,
+                            "The history of this key exceeds the agent's limit of " + FileSize.format(MAX_HISTORY_BYTES)
+                                    + "."));
+        } catch (HeldSnapshot.DamageException e) {
+            throw damage.add(FileErrors.describe(e));
+        } catch (HeldSnapshot.AbortedException e) {
+            throw new EtcdException(
+                    EtcdException.Kind.TOO_LARGE,
+                    "The database file was not read within " + Durations.format(timeout) + ".");
+        } catch (IOException e) {
+            throw new EtcdException(EtcdException.Kind.REFUSED, FileErrors.describe(e));
+        }
     }
 
     void prefixes(PrefixesQuery query, Output output)
@@ -327,7 +397,7 @@ public final class DataReader {
 
     /** A read that holds memory while it runs. */
     private interface ReadTask {
-        void run() throws EtcdException, ClientDisconnectedException;
+        void run() throws EtcdException, ClientDisconnectedException, TooManyReadsException;
     }
 
     private void runWithPermit(ReadTask task) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
@@ -361,7 +431,8 @@ public final class DataReader {
 
     /** Writes a whole response from an open scanner. */
     private interface ResponseWriter {
-        void write(KeyScanner scanner, JsonLinesWriter lines) throws EtcdException, ClientDisconnectedException;
+        void write(KeyScanner scanner, JsonLinesWriter lines)
+                throws EtcdException, ClientDisconnectedException, TooManyReadsException;
     }
 
     private void runScanner(

@@ -38,6 +38,8 @@ final class HeldSnapshot<T> implements SnapshotReceiver {
     /** Up to this size, etcd could finish sending before the proof ends. Such a database is read from the stream. */
     private static final int MAX_STREAMED_BYTES = 2 * PROOF_BYTES;
 
+    private static final Duration MIN_HOLD_TIMEOUT = Duration.ofSeconds(10);
+    private static final long MIN_BYTES_PER_SECOND = 50L << 20;
     private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(10);
 
     private final Optional<Path> path;
@@ -76,6 +78,16 @@ final class HeldSnapshot<T> implements SnapshotReceiver {
                 snapshot.file.close();
             }
         }
+    }
+
+    /** Returns a timeout that limits the hold to about as long as a snapshot would take. */
+    static Duration timeoutFor(long databaseBytes) {
+        return MIN_HOLD_TIMEOUT.plusSeconds(databaseBytes / MIN_BYTES_PER_SECOND);
+    }
+
+    /** Ends a query, which allows no checked exception for that. After the timeout, etcd may reuse the pages. */
+    static final class AbortedException extends RuntimeException {
+        private static final long serialVersionUID = 1;
     }
 
     /** Thrown if the database may be damaged. etcd panics at a damaged page, so it must not be made to read its keys. */

@@ -5,7 +5,9 @@ import com.google.protobuf.UnsafeByteOperations;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.client.KeyEntry;
 import io.etcdagent.daemon.etcd.model.LeaseId;
+import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.json.Messages;
@@ -80,6 +82,22 @@ final class JsonLinesWriter {
         writeKeyView(key, hasValue, valueBytes);
         writeAscii("}\n");
         flush();
+    }
+
+    /** Writes a change to a key, with its whole value. */
+    void writeEvent(Change change) throws ClientDisconnectedException {
+        EventKind kind = change.deleted() ? EventKind.DELETE : EventKind.PUT;
+        KeyEntry key = new KeyEntry(
+                change.key().toByteArray(),
+                change.value(),
+                change.createRevision(),
+                change.revision(),
+                change.version(),
+                change.lease());
+        writeAscii("{\"event\":{\"kind\":\"" + kind.wireName() + "\",\"key\":");
+        writeKeyView(key, !change.deleted(), Integer.MAX_VALUE);
+        writeAscii("}}");
+        endLine();
     }
 
     /** Writes a lease with its keys. */

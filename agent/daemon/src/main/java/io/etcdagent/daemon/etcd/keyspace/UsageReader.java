@@ -3,6 +3,7 @@ package io.etcdagent.daemon.etcd.keyspace;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.LocalDatabase;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
+import io.etcdagent.daemon.etcd.keyspace.HeldSnapshot.AbortedException;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.host.files.FileErrors;
@@ -34,11 +35,6 @@ import org.jspecify.annotations.Nullable;
 final class UsageReader {
 
     private static final Duration PROGRESS_INTERVAL = Duration.ofMillis(500);
-
-    /** With the next constant, this limits the hold to about as long as a snapshot would take. */
-    private static final Duration MIN_HOLD_TIMEOUT = Duration.ofSeconds(10);
-
-    private static final long MIN_BYTES_PER_SECOND = 50L << 20;
 
     private final PrefixesQuery query;
     private final KeyScanner scanner;
@@ -78,7 +74,7 @@ final class UsageReader {
 
     /** Reads the file of the scanner's member, which must be the local one, and completes the response. */
     void readFile(KnownDamage damage) throws EtcdException, ClientDisconnectedException {
-        Duration timeout = MIN_HOLD_TIMEOUT.plusSeconds(status.dbSize() / MIN_BYTES_PER_SECOND);
+        Duration timeout = HeldSnapshot.timeoutFor(status.dbSize());
         Deadline deadline = Deadline.after(timeout, nanoClock);
         MvccStore.Progress progress = bytes -> {
             reportProgress(bytes);
@@ -115,12 +111,6 @@ final class UsageReader {
                         null,
                         planSteps(usage.liveBytes(), usage.oldRevisionBytes(), usage.slackBytes())),
                 usage.prefixes());
-    }
-
-    /** Ends the read of a file, whose reader allows no checked exception for that. */
-    private static final class AbortedException extends RuntimeException {
-
-        private static final long serialVersionUID = 1;
     }
 
     private static String describe(Exception failure) {

@@ -157,7 +157,7 @@ final class FailureMatcherTest {
         Recommendation stalled = FailureMatcher.recommend(
                 retrying("timeout", Duration.ofSeconds(15)).evidence(), true);
         assertEquals(Optional.of(DiagnosisId.MEMBER_STALLED), stalled.localCause());
-        assertTrue(stalled.writesAtStake().orElseThrow().text().contains("etcd-agentctl db keys"));
+        assertTrue(stalled.writesAtStake().orElseThrow().text().contains("etcd-agentctl keys --file"));
     }
 
     @Test

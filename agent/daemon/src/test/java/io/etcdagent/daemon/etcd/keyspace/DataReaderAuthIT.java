@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
+import io.etcdagent.daemon.etcd.keyspace.DataReader.HistoryQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.KeysQuery;
 import io.etcdagent.daemon.etcd.keyspace.DataReader.PrefixesQuery;
 import io.etcdagent.daemon.testing.TestConnections;
@@ -95,8 +96,14 @@ class DataReaderAuthIT {
             assertEquals(List.of("/app/a"), keyNames(reader, "/app/"));
             assertDenied("etcd user agent needs read permission", () -> keyNames(reader, "/other/"));
             assertDenied("etcd user agent needs read permission", () -> keyNames(reader, ""));
+            assertDenied("etcd user agent needs read permission", () -> readHistory(reader, "/other/a"));
+            assertDenied("user grant-role agent root", () -> readHistory(reader, "/app/a"));
             assertDenied("user grant-role agent root", () -> reader.snapshot("", new RecordingOutput()));
         });
+    }
+
+    private static void readHistory(DataReader reader, String key) throws Exception {
+        reader.history(new HistoryQuery(key.getBytes(UTF_8), 0, false), new RecordingOutput());
     }
 
     private static DatabaseUsage usage(DataReader reader, String prefix) throws Exception {
