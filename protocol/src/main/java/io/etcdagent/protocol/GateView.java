@@ -77,11 +77,6 @@ public record GateView(
                 name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy, loss, skipped);
     }
 
-    /** Returns a copy for etcd's keys. See {@link NextStep#toStored}. */
-    public GateView toStored() {
-        return withNext(next.stream().map(NextStep::toStored).toList());
-    }
-
     public GateView withCause(GateId cause) {
         return new GateView(
                 name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName(), loss, skipped);

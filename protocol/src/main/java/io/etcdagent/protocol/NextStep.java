@@ -15,8 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param target where to run the command, or null for the agent's own host
  * @param condition what the operator must confirm first, or null if the step always applies
  * @param place the wire name of a {@link Place.Kind}, which is more exact than the target. Null if {@code actions} is
- * @param actions the command as values. Null in etcd's keys, and if the command is already complete
- *     for the caller's machine
+ * @param actions the command as values. Null if the command is already complete for the caller's machine
  */
 @Json
 public record NextStep(
@@ -88,8 +87,8 @@ public record NextStep(
     public record Target(Scope scope, List<String> names) {
 
         /**
-         * Returns the target, which is all that etcd's keys have of a place. Version 0.4.0 rejects a new scope, and
-         * takes a missing target for the agent's host, so a place that has no scope gets a name that matches no host.
+         * Returns the target. A client takes a missing one for the agent's host, so a place that has no scope gets a name that
+         * matches no host.
          */
         private static @Nullable Target of(Place place) {
             return switch (place.kind()) {
@@ -222,15 +221,6 @@ public record NextStep(
     /** Returns whether the step has no command. */
     public boolean isManual() {
         return command == null;
-    }
-
-    /**
-     * Returns a copy for etcd's keys, as 0.4.0 writes it. An action can contain an {@link OperationRequest}, and any
-     * field added to that would make the agents of the previous release reject the whole value.
-     */
-    public NextStep toStored() {
-        Condition known = condition == Condition.PREVIOUS_STEP ? Condition.OTHER : condition;
-        return new NextStep(purpose, command, target, known, null, null);
     }
 
     /** Returns a copy with a command that is complete for the caller's machine. */

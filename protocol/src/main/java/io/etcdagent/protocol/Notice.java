@@ -51,10 +51,8 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
         return new Notice(summary, details, append(next, step));
     }
 
-    /** Returns a copy for etcd's keys. See {@link NextStep#toStored}. */
-    public Notice toStored() {
-        return new Notice(
-                summary, details, next.stream().map(NextStep::toStored).toList());
+    public Notice withoutSteps() {
+        return new Notice(summary, details, List.of());
     }
 
     /** Returns a notice with {@code outcome} as its summary and this notice's summary as its first detail. */

@@ -224,7 +224,7 @@ public enum OperationKind implements WireEnum {
         return changesLocalMember() || this == REMOVE;
     }
 
-    /** Returns the kind that the other agents see in etcd. Those of version 0.4.0 reject a kind that they lack. */
+    /** Returns the kind in the disruption record. The other agents need to know only whether a start or a boot ends it. */
     public OperationKind recordedAs() {
         return switch (this) {
             case STOP_FOR_COMMAND, STOP_FOR_UPGRADE -> STOP;

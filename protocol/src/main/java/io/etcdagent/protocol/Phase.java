@@ -13,9 +13,6 @@ public enum Phase implements WireEnum {
     /** Transfer leadership to another member. */
     MOVE_LEADER,
 
-    /** No operation enters this phase. It is in the checkpoints and the history of recoveries by version 0.4.0. */
-    SNAPSHOT,
-
     /** Write the disruption record to etcd. */
     RECORD,
 

@@ -27,7 +27,7 @@ public final class BriefProgress {
             case QUEUE, CHECK, MOVE_LEADER, RECORD, RESCUE_TIMER, STOPPED, ADD, CATCH_UP, PROMOTE, COMPARE, CLEANUP ->
                 false;
             case STOP, MOVE_ASIDE, VERIFY -> !addsMember;
-            case SNAPSHOT, COMPACT, DEFRAGMENT, REMOVE, BOOTSTRAP, START -> true;
+            case COMPACT, DEFRAGMENT, REMOVE, BOOTSTRAP, START -> true;
         };
     }
 

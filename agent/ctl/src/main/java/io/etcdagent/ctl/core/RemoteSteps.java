@@ -20,8 +20,7 @@ import java.util.stream.Stream;
  * Makes the steps that a remote agent suggests usable on the caller's machine. A step that only asks agents gets the
  * {@code --host} of its place, and any other says where to run it.
  *
- * <p>Nothing is guessed. A step stays as it is if its host is not on the command line, or if it has no actions, as
- * one that was read from etcd.
+ * <p>Nothing is guessed. A step stays as it is if its host is not on the command line, or if it has no actions.
  *
  * @param origin the host whose agent has suggested the steps
  * @param options the other options that a connection needs, each with a leading space

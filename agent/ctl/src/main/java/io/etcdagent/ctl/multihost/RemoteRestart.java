@@ -181,12 +181,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         if (task.reboot()) {
             arguments.addAll(List.of("--reboot", "--yes"));
         }
-        // Version 0.4.0 lacks the option, and this may be the very command that upgrades it.
-        if (task.reboot()
-                || agents.stream()
-                        .noneMatch(agent -> agent.node().agentVersion().startsWith("0.4."))) {
-            arguments.add("--request-id=" + restart.requestId());
-        }
+        arguments.add("--request-id=" + restart.requestId());
         if (task.isUpgrade()) {
             arguments.add("--target-version=" + restart.targetVersion());
         }

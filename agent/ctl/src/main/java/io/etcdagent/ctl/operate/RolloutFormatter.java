@@ -10,6 +10,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
@@ -19,6 +20,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -305,14 +307,42 @@ public final class RolloutFormatter {
                 lines.add(Color.RED.apply("Failed gates on " + formatMemberName(member) + ':'));
                 lines.addAll(gates);
             }
-            if (!hasFailureDetails(rollout)) {
-                NoticeLayout.remedySteps(member.gates())
-                        .forEach(step -> steps.add(step.suggestedOn(List.of(member.name()))));
-            }
         }
+        steps.addAll(findCauseSteps(rollout));
         steps.addAll(nextSteps(rollout, remote));
         lines.addAll(NoticeLayout.formatNextSteps(remote.apply(steps)));
         return lines;
+    }
+
+    /** Says where to learn why the rollout has stopped by itself. It has no steps of its own, because etcd's clients can forge it. */
+    private static List<NextStep> findCauseSteps(RolloutView rollout) {
+        String since =
+                rollout.pause() == null ? rollout.endedAt() : rollout.pause().since();
+        OperationRequest dryRun =
+                OperationRequest.of(rollout.kind().operation()).withDryRun(true);
+        List<NextStep> steps = new ArrayList<>();
+        for (RolloutMemberView member : rollout.members()) {
+            boolean refused = member.phase() == null || member.phase() == Phase.CHECK;
+            if (refused && member.endedAt() != null && !member.gates().stream().allMatch(GateView::passed)) {
+                steps.add(NextStep.forUnit(Place.named(member.name()), "To see what to do", new Operate(dryRun)));
+            } else if (member.state() == RolloutMemberState.FAILED) {
+                steps.add(NextStep.findCause().on(member.name()));
+            } else if (steps.isEmpty()
+                    && hasFailureDetails(rollout)
+                    && member.state() == RolloutMemberState.SUCCEEDED
+                    && Objects.equals(member.endedAt(), since)) {
+                // A member that is done suspends the rollout only if a service beside it has stopped.
+                steps.add(NextStep.here("To see how to start it", Show.LAST_FAILURE)
+                        .on(member.name()));
+            }
+        }
+        if (steps.isEmpty() && hasFailureDetails(rollout)) {
+            rollout.members().stream()
+                    .filter(member -> !member.state().isDone())
+                    .findFirst()
+                    .ifPresent(stalled -> steps.add(NextStep.findCause().on(stalled.name())));
+        }
+        return steps;
     }
 
     /** Returns the commands to watch a rollout and, if it is running, to pause it. */

@@ -110,7 +110,7 @@ public final class FindingExchange implements AutoCloseable {
 
     /**
      * The value stored in etcd. See {@link Finding}. The fields of the first entry are at the top level, because an
-     * agent of 0.4.0 reports a key without them as invalid.
+     * agent of 0.5.0 reports a key without them as invalid.
      *
      * @param since when it was written, in seconds since the epoch
      * @param host the name in etcd's settings, if the member list has none for the member

@@ -24,9 +24,7 @@ final class LastGoodSetup {
     LastGoodSetup(PendingRestartCheck pendingRestart, Path stateDirectory) {
         this.pendingRestart = pendingRestart;
         this.file = MemberSetup.lastGoodFile(stateDirectory);
-        // 0.4.0 ignores an inherited setup with force-new-cluster, but leaves it on disk until the member works.
-        this.saved = file.read(Function.identity())
-                .filter(setup -> !forcesNewCluster(setup.recall(ForceNewClusterCheck.SETTING)));
+        this.saved = file.read(Function.identity());
     }
 
     Optional<MemberSetup> get() {

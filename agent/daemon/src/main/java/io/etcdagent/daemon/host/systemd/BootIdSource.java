@@ -6,7 +6,7 @@ import org.jspecify.annotations.Nullable;
 
 /** Supplies the ID of the current boot. */
 public interface BootIdSource {
-    /** Separates the kernel's part of an ID from that of systemd, which may be missing, as in the files of 0.4.0. */
+    /** Separates the kernel's part of an ID from that of systemd, which is missing if systemd has not answered. */
     String SEPARATOR = "+";
 
     String id() throws IOException;

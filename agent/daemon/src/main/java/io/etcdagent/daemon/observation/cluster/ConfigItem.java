@@ -22,7 +22,7 @@ public record ConfigItem(Kind kind, String variable) {
         ENVIRONMENT(""),
         /** The file or directory that a setting names. */
         FILE("file:"),
-        /** A directive of the unit. Its key has the form of a variable, because agents of 0.4.0 reject any other. */
+        /** A directive of the unit. Its key has the form of a variable, because the agents reject any other in a finding. */
         DIRECTIVE("unit_"),
         /** A file of the unit, if no directive is known to differ. */
         UNIT("unit:"),

@@ -18,7 +18,6 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.Phase;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -56,23 +55,12 @@ public final class OperationHistory implements AutoCloseable {
      *
      * @param key the idempotency key of the request, if it had one
      * @param events the latest events, oldest first; never empty
-     * @param listed false in the files of version 0.4.0, which saved every request
      */
     @Json
-    public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events, boolean listed) {
+    public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events) {
 
         private OperationView view() {
             return events.get(events.size() - 1).operation();
-        }
-
-        /** Returns whether version 0.4.0 has saved a dry run, or a preparation or a release that reads like a rebuild. */
-        private boolean isObsolete() {
-            OperationView view = view();
-            boolean dryRun = view.gates().stream().anyMatch(gate -> gate.passed() && !gate.overridden());
-            boolean step = view.kind() == OperationKind.REBUILD
-                    && view.state() == OperationState.SUCCEEDED
-                    && view.phase() != Phase.CLEANUP;
-            return !listed && (dryRun || step);
         }
     }
 
@@ -123,12 +111,7 @@ public final class OperationHistory implements AutoCloseable {
 
     private Optional<SavedOperation> read(Path file) {
         try {
-            SavedOperation saved = VersionedJson.read(Files.readString(file), SavedOperation.class, file.toString());
-            if (saved.isObsolete()) {
-                remove(saved.view().id());
-                return Optional.empty();
-            }
-            return Optional.of(saved);
+            return Optional.of(VersionedJson.read(Files.readString(file), SavedOperation.class, file.toString()));
         } catch (IOException | CoordinationException e) {
             log.warn("Skipping unreadable history file {}: {}", file, e.getMessage());
             return Optional.empty();
@@ -199,8 +182,7 @@ public final class OperationHistory implements AutoCloseable {
         Path file = file(events.view().id());
         try {
             Files.createDirectories(directory);
-            new AtomicFile(file)
-                    .write(VersionedJson.write(new SavedOperation(key, events.retainedEvents(), /* listed= */ true)));
+            new AtomicFile(file).write(VersionedJson.write(new SavedOperation(key, events.retainedEvents())));
             lastWriteFailed = false;
         } catch (IOException e) {
             if (!lastWriteFailed) {

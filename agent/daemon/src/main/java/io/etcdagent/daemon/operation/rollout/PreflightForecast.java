@@ -29,9 +29,8 @@ import java.util.stream.Stream;
  *
  * @param answers by member ID
  * @param asked the members whose agents should have answered
- * @param tooOld the members whose agents do not know the survey
  */
-record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<String> asked, Set<String> tooOld) {
+record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<String> asked) {
 
     /** Why a member's turn would fail. */
     private record Obstacle(String cause, boolean hard) {}
@@ -45,18 +44,15 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
     PreflightForecast without(String memberId) {
         Set<String> others = new HashSet<>(asked);
         others.remove(memberId);
-        return new PreflightForecast(rollout, answers, others, tooOld);
+        return new PreflightForecast(rollout, answers, others);
     }
 
-    /** Returns a gate for each distinct obstacle, and a skipped one if an agent could not be asked. */
+    /** Returns a gate for each distinct obstacle. */
     List<GateView> toGates(Spelling spelling) {
         Map<Obstacle, List<String>> namesByObstacle = new LinkedHashMap<>();
-        List<String> unchecked = new ArrayList<>();
         for (RolloutMemberView member : rollout.members()) {
             String name = NextStep.sanitizeName(Rollout.label(member));
-            if (tooOld.contains(member.id())) {
-                unchecked.add(name);
-            } else if (asked.contains(member.id())) {
+            if (asked.contains(member.id())) {
                 findObstacle(member.id())
                         .ifPresent(obstacle -> namesByObstacle
                                 .computeIfAbsent(obstacle, ignored -> new ArrayList<>())
@@ -65,13 +61,6 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
         }
         List<GateView> gates = new ArrayList<>();
         namesByObstacle.forEach((obstacle, names) -> gates.add(toGate(obstacle, names, spelling)));
-        if (!unchecked.isEmpty()) {
-            gates.add(GateView.pass(
-                            GateId.PREFLIGHT,
-                            "Not checked in advance on " + Place.joinWords(unchecked)
-                                    + ": etcd-agent is too old there.")
-                    .withSkipped(true));
-        }
         return gates;
     }
 

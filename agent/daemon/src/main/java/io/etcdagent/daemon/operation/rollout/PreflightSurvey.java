@@ -26,12 +26,12 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -129,15 +129,12 @@ public final class PreflightSurvey {
         List<String> pending = rollout.membersInState(RolloutMemberState.PENDING).stream()
                 .map(RolloutMemberView::id)
                 .toList();
-        Set<String> asked = new HashSet<>();
-        Set<String> tooOld = new HashSet<>();
-        for (AgentView agent : registry.agents()) {
-            if (pending.contains(agent.memberId())) {
-                (agent.agentVersion().startsWith("0.4.") ? tooOld : asked).add(agent.memberId());
-            }
-        }
+        Set<String> asked = registry.agents().stream()
+                .map(AgentView::memberId)
+                .filter(pending::contains)
+                .collect(Collectors.toSet());
         Map<String, Answer> answers = CoordinationException.wrap("Cannot ask the other hosts", () -> collect(asked));
-        return new PreflightForecast(rollout, answers, asked, tooOld);
+        return new PreflightForecast(rollout, answers, asked);
     }
 
     private Map<String, Answer> collect(Set<String> members) throws EtcdException {

@@ -26,11 +26,9 @@ import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutViewBuilder;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -133,13 +131,9 @@ public record Rollout(
                 .build();
     }
 
-    /**
-     * Returns the public view, with the members in their planned order and the next steps restricted to those in
-     * {@link RolloutNextSteps}.
-     */
+    /** Returns the public view, with the members in their planned order. */
     RolloutView view(Optional<MemberId> leader) {
-        return RolloutNextSteps.sanitize(
-                view.toBuilder().members(sortMembers(view.members(), leader)).build());
+        return view.toBuilder().members(sortMembers(view.members(), leader)).build();
     }
 
     /**
@@ -208,20 +202,15 @@ public record Rollout(
                 + (succeededCount == total ? "." : ", " + (total - succeededCount) + " skipped.");
     }
 
-    /** Appends the notices and failed gates of the members. Each next step is labeled with its member's name. */
+    /** Appends the notices and failed gates of the members. */
     static Notice withMemberDetails(Notice notice, List<RolloutMemberView> members) {
         Notice result = notice;
         for (RolloutMemberView member : members) {
             Notice status = Objects.requireNonNullElse(member.notice(), Notice.of(member.message()));
             result = result.withDetail(members.size() == 1 ? status.summary() : member.name() + ": " + status.summary())
                     .withDetails(status.details());
-            Set<NextStep> steps = new LinkedHashSet<>(status.next());
             for (GateView gate : GateView.rootCauses(Gate.failed(member.gates()))) {
                 result = result.withDetail(gate.name() + ": " + gate.evidence());
-                steps.addAll(gate.next());
-            }
-            for (NextStep step : steps) {
-                result = result.withNext(step.suggestedOn(List.of(member.name())));
             }
         }
         return result;
@@ -328,7 +317,7 @@ public record Rollout(
 
     Rollout pauseAutomatically(Notice cause, String now) {
         Notice notice =
-                new Notice(title() + " was paused automatically: " + cause.summary(), cause.details(), cause.next());
+                new Notice(title() + " was paused automatically: " + cause.summary(), cause.details(), List.of());
         return pause(new RolloutPause(null, cause.text(), now), notice);
     }
 
@@ -338,8 +327,7 @@ public record Rollout(
      */
     Rollout suspendAfter(RolloutMemberView member, OperationView operation, String now) {
         Rollout updated = withMember(withState(member, RolloutMemberState.SUCCEEDED, operation, now));
-        Notice cause = Notice.of(Objects.requireNonNull(operation.notice()).summary())
-                .withNext(RolloutNextSteps.LAST_FAILURE.on(label(member)));
+        Notice cause = Notice.of(Objects.requireNonNull(operation.notice()).summary());
         if (!isActive()) {
             return updated;
         }
@@ -373,12 +361,33 @@ public record Rollout(
         return withView(view.toBuilder().revision(revision));
     }
 
-    /** Returns the rollout as it is written to etcd. Its members are always in that form. */
-    Rollout toStored() {
+    /**
+     * Returns the rollout without anything that a client would print as a command. Any client of etcd may have written it, and
+     * operators paste what is suggested. So the agents store no steps, and ignore those that they read.
+     */
+    Rollout withoutSteps() {
         RolloutViewBuilder builder = view.toBuilder()
-                .gates(view.gates().stream().map(GateView::toStored).toList());
+                .gates(List.of())
+                .members(view.members().stream().map(Rollout::withoutSteps).toList());
         Notice notice = view.notice();
-        return withView(notice == null ? builder : builder.notice(notice.toStored()));
+        return withView(notice == null ? builder : builder.notice(notice.withoutSteps()));
+    }
+
+    private static RolloutMemberView withoutSteps(RolloutMemberView member) {
+        Notice notice = member.notice() == null ? null : member.notice().withoutSteps();
+        return new RolloutMemberView(
+                member.id(),
+                member.name(),
+                member.state(),
+                member.phase(),
+                notice == null ? member.message() : notice.text(),
+                member.startedAt(),
+                member.endedAt(),
+                member.gates().stream()
+                        .map(gate -> gate.withNext(List.of()).withoutRetry())
+                        .toList(),
+                member.dbSize(),
+                notice);
     }
 
     private Rollout withView(RolloutViewBuilder builder) {
@@ -395,10 +404,7 @@ public record Rollout(
     static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, OperationView operation, String now) {
         Notice notice = Objects.requireNonNullElse(operation.notice(), Notice.of(operation.message()));
-        // RolloutNextSteps drops the field "skipped", so such a gate would be shown as fully checked.
-        List<GateView> gates = restrictOverrides(operation.gates()).stream()
-                .filter(gate -> !gate.wasSkipped())
-                .toList();
+        List<GateView> gates = restrictOverrides(operation.gates());
         return withState(member, state, new Progress(operation.phase(), notice, gates, operation.dbSize()), now);
     }
 
@@ -414,7 +420,7 @@ public record Rollout(
             RolloutMemberView member, RolloutMemberState state, Progress progress, String now) {
         boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
         boolean finished = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;
-        return new RolloutMemberView(
+        return withoutSteps(new RolloutMemberView(
                 member.id(),
                 member.name(),
                 state,
@@ -422,9 +428,9 @@ public record Rollout(
                 progress.notice().text(),
                 started ? Objects.requireNonNullElse(member.startedAt(), now) : null,
                 finished ? now : null,
-                progress.gates().stream().map(GateView::toStored).toList(),
+                progress.gates(),
                 started ? progress.dbSize() : null,
-                progress.notice().toStored());
+                progress.notice()));
     }
 
     private record Progress(

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Call;
+import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AgentView;
@@ -479,8 +480,10 @@ public final class RolloutPlanner {
                 : GateView.fail(
                         GateId.ALL_AGENTS_RUNNING,
                         "No agent is running for " + Rollout.labels(missing) + ".",
-                        RolloutNextSteps.START_AGENT.on(
-                                missing.stream().map(RolloutMemberView::name).toList()),
+                        NextStep.here("To start the agent", ControlAgent.START)
+                                .on(missing.stream()
+                                        .map(RolloutMemberView::name)
+                                        .toList()),
                         NextStep.here("To list the running agents", Show.MEMBERS));
     }
 

@@ -136,7 +136,7 @@ public final class RolloutStore {
         KeyValue key = stored.get();
         ParsedRollout parsed = lastParsed;
         if (parsed == null || !parsed.source().equals(key)) {
-            parsed = new ParsedRollout(key, read(key).withRevision(key.modRevision()));
+            parsed = new ParsedRollout(key, read(key).withoutSteps().withRevision(key.modRevision()));
             lastParsed = parsed;
         }
         return Optional.of(parsed.rollout());
@@ -152,7 +152,7 @@ public final class RolloutStore {
         for (KeyValue key : listOldestFirst()) {
             FORMAT.ignoringUnknownFields()
                     .tryRead(key)
-                    .ifPresent(rollout -> rollouts.add(0, rollout.withRevision(key.modRevision())));
+                    .ifPresent(rollout -> rollouts.add(0, rollout.withoutSteps().withRevision(key.modRevision())));
         }
         return rollouts;
     }
@@ -183,7 +183,7 @@ public final class RolloutStore {
      */
     Optional<Rollout> create(Rollout rollout, long pointerRevision) throws CoordinationException {
         String key = keys.rollout(rollout.id());
-        String value = FORMAT.write(key, rollout.toStored());
+        String value = FORMAT.write(key, rollout);
         List<KeyValue> existing = listOldestFirst();
         String errorMessage = "Cannot determine whether rollout " + rollout.id() + " was started";
         return CoordinationException.wrap(errorMessage, () -> {
@@ -208,7 +208,7 @@ public final class RolloutStore {
      */
     Optional<Rollout> write(Rollout rollout) throws CoordinationException {
         String key = keys.rollout(rollout.id());
-        String value = VersionedJson.write(rollout.toStored());
+        String value = VersionedJson.write(rollout);
         return CoordinationException.wrap("Cannot write the rollout", () -> {
             Transaction.Outcome outcome = etcd.commit(
                     Transaction.begin()

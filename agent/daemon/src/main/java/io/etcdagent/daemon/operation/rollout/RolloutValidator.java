@@ -13,7 +13,7 @@ import java.util.Set;
 
 /**
  * Validates a stored rollout as strictly as the request that starts one. Messages and log lines are only displayed, and
- * are escaped on output. {@link RolloutNextSteps} restricts the suggested commands.
+ * are escaped on output. {@link Rollout#withoutSteps} drops any suggested commands.
  */
 final class RolloutValidator {
 

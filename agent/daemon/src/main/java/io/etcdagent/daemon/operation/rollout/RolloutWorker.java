@@ -15,9 +15,7 @@ import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
-import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Durations;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -174,8 +172,7 @@ final class RolloutWorker {
         if (invocationId.isEmpty()) {
             // The invocation ID is needed later to determine whether the member was restarted.
             Notice notice = Notice.of("Waiting: cannot read the invocation ID of "
-                            + localEtcd.unit().name() + ".")
-                    .withNext(localEtcd.spelling().here("To check the unit", Control.STATUS));
+                    + localEtcd.unit().name() + ".");
             report(rollout, localMember, RolloutMemberState.PENDING, notice);
             return false;
         }
@@ -334,8 +331,7 @@ final class RolloutWorker {
                         rollout,
                         localMember,
                         RolloutMemberState.FAILED,
-                        Notice.of(label + " was restarted but failed verification.")
-                                .withNext(NextStep.findCause()));
+                        Notice.of(label + " was restarted but failed verification."));
             // The step is repeated, including its gates.
             case NO_EFFECT, UNKNOWN ->
                 report(rollout, localMember, RolloutMemberState.PENDING, Notice.of("Interrupted. Will be retried."));

@@ -55,7 +55,9 @@ final class StallDetector {
         if (!deadline.isExpired()) {
             return rollout;
         }
-        Notice cause = agent.isPresent() ? describeIdleAgent(member, agent.get()) : describeMissingAgent(member);
+        Notice cause = agent.isPresent()
+                ? describeIdleAgent(member, agent.get())
+                : Notice.of(Rollout.label(member) + " has no running agent.");
         return rollout.pauseAutomatically(cause, time.timestamp());
     }
 
@@ -63,13 +65,6 @@ final class StallDetector {
         Notice notice = Notice.of(Rollout.label(member) + " did not start its step within "
                         + Durations.format(STALL_TIMEOUT) + ".")
                 .withDetail("Its agent (version " + agent.agentVersion() + ") is running on " + agent.host() + ".");
-        return member.message().isEmpty()
-                ? notice.withNext(RolloutNextSteps.AGENT_LOG.on(agent.host()))
-                : Rollout.withMemberDetails(notice, List.of(member));
-    }
-
-    private static Notice describeMissingAgent(RolloutMemberView member) {
-        return Notice.of(Rollout.label(member) + " has no running agent.")
-                .withNext(RolloutNextSteps.START_AGENT.on(member.name()));
+        return member.message().isEmpty() ? notice : Rollout.withMemberDetails(notice, List.of(member));
     }
 }

@@ -26,8 +26,7 @@ final class FileOperationStore implements OperationStore {
             return json.isEmpty()
                     ? Optional.empty()
                     : Optional.of(
-                            VersionedJson.read(json.get(), OperationCheckpoint.class, "the checkpoint " + file.path())
-                                    .migrate());
+                            VersionedJson.read(json.get(), OperationCheckpoint.class, "the checkpoint " + file.path()));
         } catch (IOException | CoordinationException e) {
             Notice notice = Notice.of("Cannot read the checkpoint " + file.path() + ": " + e.getMessage())
                     .withDetail(

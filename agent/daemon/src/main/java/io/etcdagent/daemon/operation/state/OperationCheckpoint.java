@@ -136,17 +136,6 @@ public record OperationCheckpoint(
                 request.failure());
     }
 
-    /**
-     * Translates what version 0.4.0 has written, and changes no other checkpoint. A restore of that version goes on as a
-     * rebuild, whose staged data names the backup.
-     */
-    OperationCheckpoint migrate() {
-        return toBuilder()
-                .kind(kind == OperationKind.STOP && acceptLoss != null ? OperationKind.STOP_FOR_REBUILD : kind)
-                .previous(previous == null ? null : previous.migrate())
-                .build();
-    }
-
     public OperationCheckpoint withPhase(Phase newPhase) {
         return toBuilder().previous(null).phase(newPhase).build();
     }
