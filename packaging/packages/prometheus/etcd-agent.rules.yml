@@ -189,9 +189,9 @@ groups:
       - alert: EtcdCheckWarning
         expr: >-
           sum without (state)
-          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|fsync-latency|commit-latency|compaction|open-files|preflight|restart-pending|leader-changes|differences"})
+          (etcd_agent_check_state{state=~"warning|critical",check=~"disk-free|compaction|open-files|preflight|restart-pending|differences"})
           == 1
-          unless on (job, instance, check) (etcd_agent_check_state{check=~"preflight|restart-pending|leader-changes"}
+          unless on (job, instance, check) (etcd_agent_check_state{check=~"preflight|restart-pending"}
           and on (job, instance) etcd_agent:node_broken)
         for: 10m
         labels: { severity: warning }

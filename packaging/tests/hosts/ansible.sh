@@ -66,7 +66,7 @@ etcd_agent_tls_files: [ca.pem, "member-{{ inventory_hostname }}.pem", "member-{{
 etcd_agent_settings:
   ETCD_AGENT_BACKUP_DIR: /srv/backups
   ETCD_AGENT_HOOK_TIMEOUT: 900
-  ETCD_AGENT_WARN_FSYNC_LATENCY: off
+  ETCD_AGENT_WARN_FRAGMENTATION: off
   ETCD_AGENT_LISTEN: 0.0.0.0:2390
   ETCD_AGENT_LISTEN_CACERT: /etc/etcd-agent/tls/ca.pem
   ETCD_AGENT_LISTEN_CERT: /etc/etcd-agent/tls/member-{{ inventory_hostname }}.pem

@@ -18,12 +18,12 @@ scenario_well_kept_cluster() {
     await 45 is_well_kept || fail "health warns: $output"
 }
 
-# Succeeds if no host shows a warning, except about the speed of the test machine.
+# Succeeds if no host shows a warning.
 is_well_kept() {
     local name
     for name in "${cluster_hosts[@]}"; do
         output=$(ctl "$name" health 2>&1) || return 1
-        if grep -i warning <<<"$output" | grep -vE 'latency|are slow|leader-changes' >/dev/null; then
+        if grep -i warning <<<"$output" >/dev/null; then
             sleep 1
             return 1
         fi

@@ -146,7 +146,6 @@ public sealed interface Action {
         CAUSE("health"),
         /** Asks a host again, after a repair or a wait. */
         PROGRESS("health"),
-        CHECKS("health --detail"),
         MEMBERS("members"),
         RESTART_DRY_RUN("restart --dry-run"),
         LOCK("lock"),

@@ -39,13 +39,7 @@ final class GoldenCluster implements AutoCloseable {
     static final Duration TIMEOUT = Duration.ofSeconds(60);
 
     /** The default thresholds of these checks can be exceeded on a busy test machine. */
-    private static final List<Check> DISABLED_CHECKS = List.of(
-            Check.DISK_FREE,
-            Check.FSYNC_LATENCY,
-            Check.COMMIT_LATENCY,
-            Check.LEADER_CHANGES,
-            Check.RAFT_LAG,
-            Check.FRAGMENTATION);
+    private static final List<Check> DISABLED_CHECKS = List.of(Check.DISK_FREE, Check.FRAGMENTATION);
 
     private final Path directory = FileTree.createTempDirectory("golden-");
     private final TestAgents agents;

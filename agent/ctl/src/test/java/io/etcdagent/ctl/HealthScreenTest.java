@@ -47,7 +47,7 @@ final class HealthScreenTest extends CtlFixture {
     }
 
     private static Reason warning(String message) {
-        return Reason.of(DiagnosisId.FSYNC_LATENCY, message)
+        return Reason.of(DiagnosisId.DISK_FREE, message)
                 .withImpact(Reason.Impact.WARNING)
                 .withNext(List.of(IONICE));
     }
@@ -91,11 +91,11 @@ final class HealthScreenTest extends CtlFixture {
 
     @Test
     void health_sameWarningOnTwoHosts_isOneLineWithTheOnlyStep() throws IOException {
-        Reason slow = warning("Slow.").withSummary("WAL syncs are slow");
+        Reason low = warning("Low.").withSummary("Little disk space is left");
         startAgent(report(
                 List.of(
-                        slow.withMemberIds(List.of("2")).withMeasurement("275 ms"),
-                        slow.withMemberIds(List.of("1")),
+                        low.withMemberIds(List.of("2")).withMeasurement("7%"),
+                        low.withMemberIds(List.of("1")),
                         warning("No backup.").withNext(List.of(local("Other")))),
                 List.of()));
 
@@ -103,7 +103,7 @@ final class HealthScreenTest extends CtlFixture {
 
         assertTrue(out.endsWith("""
                 Warnings (more: etcd-agentctl health --detail):
-                  WAL syncs are slow on e1 and e2 (275 ms).
+                  Little disk space is left on e1 and e2 (7%).
                   No backup.
                 Next: raise its priority: ionice -c2 -n0 -p $(pgrep -x etcd)
                 """), out);

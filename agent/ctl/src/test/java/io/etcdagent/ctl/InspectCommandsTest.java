@@ -185,7 +185,7 @@ final class InspectCommandsTest extends CtlFixture {
                 null,
                 List.of(
                         check("quota-usage", CheckState.CRITICAL, 80.0, "percent", "Defragment."),
-                        check("fsync-latency", CheckState.WARNING, 0.01, "seconds", null),
+                        check("compaction", CheckState.WARNING, 0.01, "seconds", null),
                         check("certificate-expiry", CheckState.OK, 604_800.0, "seconds", null),
                         check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)),
                 List.of())));

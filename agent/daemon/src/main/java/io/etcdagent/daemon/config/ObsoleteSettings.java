@@ -15,7 +15,15 @@ final class ObsoleteSettings {
             "ETCD_AGENT_HOOK_TIMEOUT",
             "The command of 'rolling-restart -- COMMAND' has no time limit",
             "ETCD_AGENT_DEFRAGMENT_WINDOW",
-            "Nothing is defragmented on a schedule until you enable etcd-agent-defragment.timer");
+            "Nothing is defragmented on a schedule until you enable etcd-agent-defragment.timer",
+            "ETCD_AGENT_WARN_FSYNC_LATENCY",
+            "A slow disk is reported without it",
+            "ETCD_AGENT_WARN_COMMIT_LATENCY",
+            "A slow disk is reported without it",
+            "ETCD_AGENT_WARN_LEADER_CHANGES",
+            "Frequent elections are reported without it",
+            "ETCD_AGENT_WARN_RAFT_LAG",
+            "The gate caught-up and the alert EtcdMemberRaftLag report a lagging member");
 
     private ObsoleteSettings() {}
 

@@ -43,10 +43,6 @@ public enum Setting {
     WARN_DISK_FREE(Check.DISK_FREE, "Minimum free space on the file system of etcd's data directory."),
     WARN_QUOTA_USAGE(Check.QUOTA_USAGE, "Maximum size of the database file, relative to its quota."),
     WARN_FRAGMENTATION(Check.FRAGMENTATION, "Maximum percentage of free pages in a database file larger than 100 MiB."),
-    WARN_FSYNC_LATENCY(Check.FSYNC_LATENCY, "Maximum p99 latency of WAL fsync."),
-    WARN_COMMIT_LATENCY(Check.COMMIT_LATENCY, "Maximum p99 latency of commits to the database file."),
-    WARN_LEADER_CHANGES(Check.LEADER_CHANGES, "Maximum number of leader changes per hour."),
-    WARN_RAFT_LAG(Check.RAFT_LAG, "Maximum lag of a member behind the leader, in Raft entries."),
     WARN_CERTIFICATE_EXPIRY(
             Check.CERTIFICATE_EXPIRY,
             "Minimum remaining validity of the certificates that etcd and the agent use or trust."),

@@ -82,11 +82,7 @@ class AgentConfigTest {
                 invalid(Setting.WARN_DISK_FREE, "10", "0%"),
                 invalid(Setting.WARN_QUOTA_USAGE, "101%"),
                 invalid(Setting.WARN_FRAGMENTATION, "half"),
-                invalid(Setting.WARN_FSYNC_LATENCY, "10", "-1ms"),
-                invalid(Setting.WARN_CERTIFICATE_EXPIRY, "7 days", "5min", "OFF", "", "d"),
-                invalid(Setting.WARN_COMMIT_LATENCY, "0ms"),
-                invalid(Setting.WARN_LEADER_CHANGES, "3.5"),
-                invalid(Setting.WARN_RAFT_LAG, "no"),
+                invalid(Setting.WARN_CERTIFICATE_EXPIRY, "7 days", "5min", "OFF", "", "d", "10", "-1ms", "0ms"),
                 invalid(Setting.WARN_OPEN_FILES, "many"),
                 invalid(Setting.LOG_LEVEL, "INFO", "verbose"));
     }
@@ -157,7 +153,7 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_REMOTE_OPERATE", "uri:spiffe://example/controller,dns:ctl.example");
         environment.put("ETCD_AGENT_METRICS_LISTEN", "127.0.0.1:2391");
         environment.put("ETCD_AGENT_WARN_DISK_FREE", "5%");
-        environment.put("ETCD_AGENT_WARN_FSYNC_LATENCY", "off");
+        environment.put("ETCD_AGENT_WARN_FRAGMENTATION", "off");
         environment.put("ETCD_AGENT_LOG_LEVEL", "warn");
 
         assertEquals(
@@ -197,7 +193,7 @@ class AgentConfigTest {
                                         List.of(
                                                 new CertificateRoles.Name(Kind.URI, "spiffe://example/controller"),
                                                 new CertificateRoles.Name(Kind.DNS, "ctl.example"))))),
-                        Check.thresholds(check -> check == Check.FSYNC_LATENCY
+                        Check.thresholds(check -> check == Check.FRAGMENTATION
                                 ? OptionalDouble.empty()
                                 : check.parseThreshold(check == Check.DISK_FREE ? "5%" : check.defaultThreshold())),
                         DISCOVERY_RESULT.member()),

@@ -79,6 +79,15 @@ class ConfigReportTest {
     }
 
     @Test
+    void obsoleteSetting_anyValue_onlyWarns() {
+        environment.put("ETCD_AGENT_WARN_RAFT_LAG", "not a number");
+
+        assertEquals(List.of(), report().errors());
+        assertTrue(report().config().isPresent());
+        assertSingleProblem(false, "ETCD_AGENT_WARN_RAFT_LAG is ignored");
+    }
+
+    @Test
     void listener_validFiles_hasNoProblems() {
         assertEquals(List.of(), report().problems());
     }

@@ -42,9 +42,9 @@ class WarningsTest {
 
     @Test
     void describe_sameWarningOnAllHosts_namesTheOthers() {
-        String id = "fsync-latency";
+        String id = "compaction";
         assertEquals(
-                List.of("WAL syncs are slow on m2.", "WAL syncs are slow on m3."),
+                List.of("A compaction is overdue on m2.", "A compaction is overdue on m3."),
                 describe(ClusterFixture.of(3), agent(3, UNSET, id), agent(2, UNSET, id), agent(1, UNSET, id)));
     }
 

@@ -108,7 +108,7 @@ public record Invocation(String text, Command command, Optional<String> endpoint
         Optional<Show> report = WireEnum.find(Show.values(), action.name());
         if (report.isPresent()) {
             return switch (report.get()) {
-                case CAUSE, PROGRESS, CHECKS -> Report.HEALTH;
+                case CAUSE, PROGRESS -> Report.HEALTH;
                 case RESTART_DRY_RUN ->
                     operation(OperationRequest.of(OperationKind.RESTART).withDryRun(true), false);
                 case LOCK -> Report.LOCK;

@@ -247,8 +247,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
 
     /** Returns whether a problem says what a check warns of. */
     private static boolean covers(Concern problem, Concern warning) {
-        boolean latency = warning.id() == DiagnosisId.FSYNC_LATENCY || warning.id() == DiagnosisId.COMMIT_LATENCY;
-        return problem.id() == (latency ? DiagnosisId.SLOW_DISK : warning.id())
+        return problem.id() == warning.id()
                 && problem.reason().memberIds().equals(warning.reason().memberIds());
     }
 

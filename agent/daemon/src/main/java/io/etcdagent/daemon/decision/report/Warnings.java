@@ -61,8 +61,6 @@ public final class Warnings {
                     case RESTART_PENDING -> "A change awaits a restart of etcd";
                     case GUARD -> "The guard has refused a restart";
                     case COMPACTION -> "A compaction is overdue";
-                    case FSYNC_LATENCY -> "WAL syncs are slow";
-                    case COMMIT_LATENCY -> "Database commits are slow";
                     case AGENT_DOWN -> "The agent is not running";
                     default -> null;
                 });
@@ -101,7 +99,6 @@ public final class Warnings {
         return Optional.of(concern.with(
                 switch (id) {
                     case DISK_FREE, QUOTA_USAGE, OPEN_FILES -> brief.withMeasurement(Math.round(value) + "%");
-                    case FSYNC_LATENCY, COMMIT_LATENCY -> brief.withMeasurement(Math.round(value * 1000) + " ms");
                     case START_AT_BOOT, BACKUP_AGE, V2_DATA, COMPACTION -> brief;
                     // The message names the file or the setting.
                     default -> reason;

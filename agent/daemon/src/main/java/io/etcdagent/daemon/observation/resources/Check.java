@@ -34,21 +34,6 @@ public enum Check {
             "50%",
             "Free pages count against the quota and are copied with every snapshot. The upstream etcd"
                     + " alert fires at 50%."),
-    FSYNC_LATENCY(
-            Unit.SECONDS,
-            "10ms",
-            "Writes are acknowledged only after a quorum has synced them. etcd recommends a p99 below 10 ms."),
-    COMMIT_LATENCY(Unit.SECONDS, "25ms", "Slow commits delay reads and writes. etcd recommends a p99 below 25 ms."),
-    LEADER_CHANGES(
-            Unit.COUNT,
-            "3",
-            "Writes stall during elections. A rolling restart causes one or two leader changes. The upstream etcd"
-                    + " alert fires at four."),
-    RAFT_LAG(
-            Unit.COUNT,
-            "1000",
-            "A member rejects requests when it is 5000 entries behind. At 1000, the caught-up gate blocks restarts"
-                    + " of other members."),
     CERTIFICATE_EXPIRY(Unit.SECONDS, "7d", "Members and clients cannot connect once a certificate expires."),
     OPEN_FILES(
             Unit.PERCENT,
@@ -59,13 +44,12 @@ public enum Check {
     private static final String OFF = "off";
 
     private static final Map<String, Double> UNIT_MULTIPLIERS =
-            Map.of("%", 1.0, "", 1.0, "ms", 0.001, "s", 1.0, "m", 60.0, "h", 3600.0, "d", 86_400.0);
+            Map.of("%", 1.0, "ms", 0.001, "s", 1.0, "m", 60.0, "h", 3600.0, "d", 86_400.0);
 
     /** The unit of a check's value, and the syntax of its threshold. */
     private enum Unit {
         PERCENT("a percentage such as 80%", "(\\d{1,3}(?:\\.\\d{1,3})?)(%)"),
-        SECONDS("a duration such as 10ms, 1s, 5m, 2h or 7d", "(\\d{1,9}(?:\\.\\d{1,3})?)(ms|s|m|h|d)"),
-        COUNT("an integer", "(\\d{1,9})()");
+        SECONDS("a duration such as 10ms, 1s, 5m, 2h or 7d", "(\\d{1,9}(?:\\.\\d{1,3})?)(ms|s|m|h|d)");
 
         private final String syntax;
         private final Pattern pattern;
@@ -100,7 +84,7 @@ public enum Check {
         return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
-    /** Returns {@code percent}, {@code seconds} or {@code count}. */
+    /** Returns {@code percent} or {@code seconds}. */
     String unit() {
         return unit.name().toLowerCase(Locale.ROOT);
     }
@@ -129,7 +113,7 @@ public enum Check {
         double value = matcher.matches()
                 ? Double.parseDouble(matcher.group(1)) * UNIT_MULTIPLIERS.getOrDefault(matcher.group(2), 1.0)
                 : -1;
-        if (value < 0 || (value == 0 && unit != Unit.COUNT) || (value > 100 && unit == Unit.PERCENT)) {
+        if (value <= 0 || (value > 100 && unit == Unit.PERCENT)) {
             throw new IllegalArgumentException(text);
         }
         return OptionalDouble.of(value);

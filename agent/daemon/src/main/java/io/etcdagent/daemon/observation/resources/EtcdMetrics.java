@@ -23,7 +23,6 @@ import java.util.regex.Pattern;
  * version reports the optional values.
  *
  * @param timestampNanos the time of the scrape, on a monotonic clock
- * @param leaderChanges the number of leader changes seen, including the first election
  * @param quota the database size limit, or a negative value if unlimited
  * @param compactRevision the revision of the latest compaction, which is not positive if there has been none
  * @param sendingSnapshot whether a snapshot is being sent to a client or a peer
@@ -32,7 +31,7 @@ public record EtcdMetrics(
         long timestampNanos,
         Histogram walFsync,
         Histogram backendCommit,
-        double leaderChanges,
+
         OptionalDouble quota,
         OptionalDouble compactRevision,
         boolean sendingSnapshot,
@@ -44,6 +43,9 @@ public record EtcdMetrics(
     private static final Duration REQUEST_TIMEOUT = Duration.ofSeconds(5);
 
     private static final String NUMBER = "-?\\d+(?:\\.\\d+)?(?:e[+-]\\d+)?";
+
+    /** A series that every etcd writes after those of the disk, and so shows that those were not cut off. */
+    private static final String SERIES_AFTER_DISK = "etcd_server_leader_changes_seen_total";
 
     private static final String LOAD_SERIES = "process_cpu_seconds_total|go_memstats_(?:sys|heap_released)_bytes"
             + "|etcd_network_(?:active_peers|peer_round_trip_time_seconds_count)\\S*";
@@ -110,29 +112,6 @@ public record EtcdMetrics(
                     .mapToLong(Bucket::count)
                     .sum();
         }
-
-        /**
-         * Estimates a quantile as Prometheus does: by linear interpolation within a bucket, capped at the largest
-         * bound. The result is undefined for an empty histogram.
-         *
-         * @param fraction between 0 and 1
-         */
-        double quantile(double fraction) {
-            double rank = fraction * (double) count;
-            double lowerBound = 0;
-            long lowerCount = 0;
-            for (Bucket bucket : buckets) {
-                if ((double) bucket.count() >= rank && bucket.count() > lowerCount) {
-                    return lowerBound
-                            + (bucket.bound() - lowerBound)
-                                    * (rank - lowerCount)
-                                    / (double) (bucket.count() - lowerCount);
-                }
-                lowerBound = bucket.bound();
-                lowerCount = bucket.count();
-            }
-            return lowerBound;
-        }
     }
 
     /**
@@ -163,11 +142,11 @@ public record EtcdMetrics(
             throws IOException {
         Map<String, Double> samples = new LinkedHashMap<>();
         lines.stream().map(line -> line.split(" ", 2)).forEach(pair -> samples.put(pair[0], Double.valueOf(pair[1])));
+        required(samples, SERIES_AFTER_DISK);
         return new EtcdMetrics(
                 timestampNanos,
                 histogram(samples, "etcd_disk_wal_fsync_duration_seconds"),
                 histogram(samples, "etcd_disk_backend_commit_duration_seconds"),
-                required(samples, "etcd_server_leader_changes_seen_total"),
                 optional(samples, "etcd_server_quota_backend_bytes"),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0

@@ -12,7 +12,7 @@ import java.util.OptionalLong;
 /**
  * Measurements of this node that are not part of a member's status.
  *
- * @param etcdMetrics the scrapes of the last hour, oldest first, or empty if the latest scrape failed
+ * @param etcdMetrics the scrapes of the last minutes, oldest first, or empty if the latest scrape failed
  * @param etcdMetricsFailure the error from the latest scrape
  * @param quota the database size limit in bytes. Negative if unlimited, empty if unknown
  * @param autoCompaction whether etcd is configured to compact its history

@@ -44,8 +44,8 @@ public final class NodeMonitor implements AutoCloseable {
     /** The default interval between measurements. etcd needs a few milliseconds to serve a scrape. */
     public static final Duration INTERVAL = Duration.ofMinutes(1);
 
-    /** How long scrapes are retained for computing rates. */
-    static final Duration METRICS_RETENTION = Duration.ofHours(1);
+    /** How long scrapes are retained: longer than any period over which {@link Vitals} computes a rate. */
+    private static final Duration METRICS_RETENTION = Duration.ofMinutes(5);
 
     /** How many times more often to measure while etcd has work to do, or something is wrong. */
     private static final int ATTENTIVE_DIVISOR = 4;

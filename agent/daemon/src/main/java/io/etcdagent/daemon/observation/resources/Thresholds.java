@@ -2,7 +2,6 @@ package io.etcdagent.daemon.observation.resources;
 
 import static java.util.Comparator.comparing;
 import static java.util.Comparator.comparingDouble;
-import static java.util.Comparator.comparingLong;
 
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
@@ -11,14 +10,12 @@ import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.UncompactedPeriod;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action.Operate;
-import io.etcdagent.protocol.Action.SearchLog;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Action.StartRollout;
@@ -38,7 +35,6 @@ import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.function.Function;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -91,12 +87,6 @@ public record Thresholds(
      */
     private static final Duration FIRST_COMPACTION_TIMEOUT = Duration.ofHours(3);
 
-    /** The period over which latencies are evaluated, as in etcd's upstream alerting rules. */
-    private static final Duration LATENCY_WINDOW = Duration.ofMinutes(5);
-
-    /** How many samples it takes to report a high latency. With fewer, the p99 equals the maximum. */
-    private static final long MIN_SAMPLES = 100;
-
     /** The number of file descriptors that etcd reserves for internal use. */
     private static final long RESERVED_FILE_DESCRIPTORS = 150;
 
@@ -132,10 +122,6 @@ public record Thresholds(
                 case QUOTA_USAGE -> quotaUsage();
                 case COMPACTION -> compaction();
                 case FRAGMENTATION -> fragmentation();
-                case FSYNC_LATENCY -> latency(check, "WAL fsync", EtcdMetrics::walFsync);
-                case COMMIT_LATENCY -> latency(check, "Backend commit", EtcdMetrics::backendCommit);
-                case LEADER_CHANGES -> leaderChanges();
-                case RAFT_LAG -> raftLag();
                 case CERTIFICATE_EXPIRY -> certificateExpiry();
                 case OPEN_FILES -> openFiles();
             };
@@ -305,64 +291,6 @@ public record Thresholds(
         return 100.0 * (status.dbSize() - status.dbSizeInUse()) / status.dbSize();
     }
 
-    private CheckView latency(Check check, String operation, Function<EtcdMetrics, Histogram> histogramGetter)
-            throws NoResultException {
-        List<EtcdMetrics> samples = metrics(LATENCY_WINDOW);
-        Histogram histogram = histogramGetter.apply(last(samples)).since(histogramGetter.apply(samples.get(0)));
-        if (histogram.count() <= 0) {
-            return ok(check, "No writes in the last " + formatWindow(samples) + ".");
-        }
-        double p99 = histogram.quantile(0.99);
-        if (histogram.count() < MIN_SAMPLES && check.isViolated(p99, threshold(check))) {
-            throw new NoResultException(
-                    "too few samples (" + histogram.count() + " in the last " + formatWindow(samples) + ")");
-        }
-        return evaluate(
-                check,
-                p99,
-                false,
-                operation + " p99 is " + Durations.format(Durations.ofSeconds(p99)) + " (threshold "
-                        + Durations.format(Durations.ofSeconds(threshold(check))) + ").",
-                Step.here("Check for competing I/O", new Shell("iostat -x 5 3; pidstat -d 5 3")),
-                Step.here(
-                                "Move etcd's data to a dedicated disk, or raise its I/O priority",
-                                new Shell("ionice -c2 -n0 -p $(pgrep -x etcd)"))
-                        .optional());
-    }
-
-    private CheckView leaderChanges() throws NoResultException {
-        List<EtcdMetrics> samples = metrics(NodeMonitor.METRICS_RETENTION);
-        // The first election after startup is not a leader change.
-        double baseline = Math.max(1, samples.get(0).leaderChanges());
-        long changes = (long) Math.max(0, last(samples).leaderChanges() - baseline);
-        return evaluate(
-                Check.LEADER_CHANGES,
-                (double) changes,
-                false,
-                changes + (changes == 1 ? " leader change" : " leader changes") + " in the last "
-                        + formatWindow(samples) + " (threshold " + formatNumber(threshold(Check.LEADER_CHANGES)) + ").",
-                Step.here(
-                        "The usual causes are slow disks and networks. Check etcd's log",
-                        new SearchLog("lost leader|elected leader|slow")));
-    }
-
-    /** Checks the lag of the slowest voter. Learners are excluded, because they may still be catching up. */
-    private CheckView raftLag() throws NoResultException {
-        // An applied index of 0 means that the field was not sent.
-        Map.Entry<Member, MemberStatus> slowest = cluster.statusByMember().entrySet().stream()
-                .filter(entry -> !entry.getKey().learner() && entry.getValue().raftAppliedIndex() > 0)
-                .min(comparingLong(entry -> entry.getValue().raftAppliedIndex()))
-                .orElseThrow(() -> new NoResultException("no member reports its applied index"));
-        long lag = Math.max(0, cluster.maxCommitIndex() - slowest.getValue().raftAppliedIndex());
-        return evaluate(
-                Check.RAFT_LAG,
-                (double) lag,
-                false,
-                "Maximum raft lag is " + lag + " entries, on "
-                        + slowest.getKey().label() + " (threshold " + formatNumber(threshold(Check.RAFT_LAG)) + ").",
-                Step.at(Place.named(slowest.getKey().hostName()), "To check that member's disk and CPU", Show.CHECKS));
-    }
-
     /**
      * Checks certificate expiry. The result is critical if a file is about to become unusable because the leaf
      * certificate or the last trusted CA expires. Other certificates in a file, such as an old or intermediate CA, only
@@ -472,31 +400,6 @@ public record Thresholds(
                 .process()
                 .orElseThrow(
                         () -> new NoResultException("the last measurement found no etcd process of the agent's user"));
-    }
-
-    /** Returns the scrapes within the window, oldest first. Throws if there are fewer than two. */
-    private List<EtcdMetrics> metrics(Duration window) throws NoResultException {
-        NodeMeasurements node = requireMeasurement();
-        if (node.etcdMetricsFailure().isPresent()) {
-            throw new NoResultException(node.etcdMetricsFailure().get());
-        }
-        List<EtcdMetrics> samples = node.etcdMetrics().stream()
-                .filter(candidate ->
-                        last(node.etcdMetrics()).timestampNanos() - candidate.timestampNanos() <= window.toNanos())
-                .toList();
-        if (samples.size() < 2) {
-            throw new NoResultException("waiting for a second scrape of etcd's metrics");
-        }
-        return samples;
-    }
-
-    private static EtcdMetrics last(List<EtcdMetrics> metrics) {
-        return metrics.get(metrics.size() - 1);
-    }
-
-    private static String formatWindow(List<EtcdMetrics> metrics) {
-        return Durations.format(
-                Duration.ofNanos(last(metrics).timestampNanos() - metrics.get(0).timestampNanos()));
     }
 
     private static double seconds(Duration duration) {

@@ -163,10 +163,9 @@ class ConcernsTest {
 
     @Test
     void report_warningThatAProblemSays_isNotRepeated() {
-        ClusterFixture fixture =
-                ClusterFixture.of(3).finding(Finding.of(Symptom.SLOW_DISK, id(2), new Detail.Millis(300)));
+        ClusterFixture fixture = ClusterFixture.of(3).finding(Finding.of(Symptom.OPEN_FILES, id(2)));
         List<Concern> warnings = Stream.of(id(2), id(3))
-                .map(member -> Concern.of(DiagnosisId.FSYNC_LATENCY, Rank.Harm.NONE, "Slow.")
+                .map(member -> Concern.of(DiagnosisId.OPEN_FILES, Rank.Harm.NONE, "Many.")
                         .about(List.of(member)))
                 .toList();
         HealthReport report = TestReports.of(

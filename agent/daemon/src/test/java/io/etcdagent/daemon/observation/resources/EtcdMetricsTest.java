@@ -21,8 +21,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class EtcdMetricsTest {
 
-    private static final double TOLERANCE = 1e-12;
-
     /** 90 observations up to 1 ms, 8 up to 2 ms, 1 up to 4 ms, and 1 above. */
     private static final Histogram LATENCIES = histogram(90, 98, 99, 100);
 
@@ -54,7 +52,6 @@ class EtcdMetricsTest {
                         5,
                         new Histogram(List.of(new Bucket(0.001, 3), new Bucket(0.002, 5)), 6, 0.01482138),
                         new Histogram(List.of(new Bucket(0.001, 1_500_000)), 1_500_000, 0.00005),
-                        1,
                         OptionalDouble.of(2_147_483_648.0),
                         OptionalDouble.of(1234),
                         false,
@@ -91,12 +88,6 @@ class EtcdMetricsTest {
         IOException e = assertThrows(IOException.class, () -> parse("<html>\n", 0));
 
         assertTrue(String.valueOf(e.getMessage()).contains("not from etcd"), e::toString);
-    }
-
-    @ParameterizedTest
-    @CsvSource({"0.45, 0.0005", "0.9, 0.001", "0.94, 0.0015", "0.98, 0.002", "0.99, 0.004", "0.999, 0.004", "1, 0.004"})
-    void quantile_matchesPrometheus(double fraction, double value) {
-        assertEquals(value, LATENCIES.quantile(fraction), TOLERANCE);
     }
 
     @Test

@@ -3,8 +3,6 @@ package io.etcdagent.daemon.observation.resources;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.Sample;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -16,7 +14,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalDouble;
 import java.util.OptionalLong;
 import java.util.function.LongUnaryOperator;
 
@@ -30,17 +27,11 @@ final class NodeFixture {
     private final ClusterFixture cluster = ClusterFixture.of(3);
     private final List<DiskSpace> disks = new ArrayList<>();
     private final List<CertificateFile> certificates = new ArrayList<>();
-    private final List<EtcdMetrics> metrics = new ArrayList<>();
-    private Histogram fsyncs = histogram(1000, 0);
-    private Histogram commits = histogram(1000, 0);
-    private double leaderChangesBefore = 1;
-    private double leaderChangesNow = 1;
     private OptionalLong quota = OptionalLong.of(2048 * MIB);
     private ProcessStats process = new ProcessStats(100, 1024);
     private Optional<String> failure = Optional.empty();
     private Duration age = Duration.ofSeconds(10);
     private boolean measured = true;
-    private boolean singleScrape;
     private boolean autoCompaction;
     private DatabaseHistory history = DatabaseHistory.EMPTY.with(new Sample(0, 15 * MIB, 0));
 
@@ -54,17 +45,6 @@ final class NodeFixture {
     /** Sets a member's database size and size in use. */
     NodeFixture dbSize(int memberNumber, long size, long inUse) {
         cluster.dbSize(memberNumber, size, inUse);
-        return this;
-    }
-
-    NodeFixture learner(int memberNumber) {
-        cluster.learner(memberNumber);
-        return this;
-    }
-
-    /** Sets the commit index of all members, and the applied index of the given member. */
-    NodeFixture applied(int memberNumber, long committed, long applied) {
-        cluster.committed(committed).applied(memberNumber, applied);
         return this;
     }
 
@@ -103,25 +83,6 @@ final class NodeFixture {
         return this;
     }
 
-    /** Sets the number of 2 ms and 200 ms fsyncs in the last five minutes. */
-    NodeFixture fsyncs(long fast, long slow) {
-        fsyncs = histogram(fast, slow);
-        return this;
-    }
-
-    /** Sets the number of 2 ms and 200 ms commits in the last five minutes. */
-    NodeFixture commits(long fast, long slow) {
-        commits = histogram(fast, slow);
-        return this;
-    }
-
-    /** Sets the leader change counter's value an hour ago and now. */
-    NodeFixture leaderChanges(double before, double now) {
-        leaderChangesBefore = before;
-        leaderChangesNow = now;
-        return this;
-    }
-
     /** Measures the database once a minute. The functions map the minute to the size in use and the compacted revision. */
     NodeFixture history(int hours, LongUnaryOperator usedBytes, LongUnaryOperator compactRevision) {
         history = DatabaseHistory.EMPTY;
@@ -142,11 +103,6 @@ final class NodeFixture {
     NodeFixture withoutMetrics() {
         failure = Optional.of("timed out");
         quota = OptionalLong.empty();
-        return this;
-    }
-
-    NodeFixture withSingleScrape() {
-        singleScrape = true;
         return this;
     }
 
@@ -194,42 +150,7 @@ final class NodeFixture {
     }
 
     private NodeMeasurements measurements() {
-        Duration hour = Duration.ofHours(1);
-        metrics.clear();
-        if (!singleScrape) {
-            metrics.add(metrics(Duration.ZERO, histogram(0, 7), histogram(0, 7), leaderChangesBefore));
-            metrics.add(metrics(hour.minusMinutes(5), histogram(0, 0), histogram(0, 0), leaderChangesNow));
-        }
-        metrics.add(metrics(hour, fsyncs, commits, leaderChangesNow));
         return new NodeMeasurements(
-                failure.isPresent() ? List.of() : metrics,
-                failure,
-                quota,
-                autoCompaction,
-                history,
-                disks,
-                certificates,
-                Optional.of(process),
-                0);
-    }
-
-    private static EtcdMetrics metrics(Duration timestamp, Histogram fsyncs, Histogram commits, double leaderChanges) {
-        OptionalDouble absent = OptionalDouble.empty();
-        return new EtcdMetrics(
-                timestamp.toNanos(),
-                fsyncs,
-                commits,
-                leaderChanges,
-                absent,
-                absent,
-                false,
-                new EtcdMetrics.Load(0, 0, 0, Map.of(), Map.of()));
-    }
-
-    private static Histogram histogram(long fast, long slow) {
-        return new Histogram(
-                List.of(new Bucket(0.002, fast), new Bucket(0.128, fast), new Bucket(0.256, fast + slow)),
-                fast + slow,
-                0);
+                List.of(), failure, quota, autoCompaction, history, disks, certificates, Optional.of(process), 0);
     }
 }

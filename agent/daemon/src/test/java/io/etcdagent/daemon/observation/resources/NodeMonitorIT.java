@@ -69,17 +69,17 @@ class NodeMonitorIT {
             assertEquals(Optional.empty(), measurements.etcdMetricsFailure());
             assertEquals(2, measurements.etcdMetrics().size());
             EtcdMetrics latest = measurements.etcdMetrics().get(1);
-            assertEquals(1, latest.leaderChanges());
+
             EtcdMetrics.Histogram fsyncs =
                     latest.walFsync().since(measurements.etcdMetrics().get(0).walFsync());
             assertTrue(fsyncs.count() >= WRITES, fsyncs::toString);
-            assertTrue(fsyncs.quantile(0.99) > 0, fsyncs::toString);
+            assertTrue(fsyncs.sum() > 0, fsyncs::toString);
             assertFalse(latest.backendCommit().buckets().isEmpty());
             assertEquals(OptionalLong.of(2L << 30), measurements.quota(), "the metric overrides the configured quota");
         }
     }
 
-    /** etcd turns each value of a request header into a label, between the disk metrics and the leader changes. */
+    /** etcd turns each value of a request header into a label, between the metrics of the disk and those of the server. */
     @Tag("long")
     @ParameterizedTest
     @CsvSource({"45, 200000", "2500, 1000"})
@@ -100,7 +100,7 @@ class NodeMonitorIT {
 
             assertEquals(Optional.empty(), measurements.etcdMetricsFailure());
             EtcdMetrics metrics = measurements.etcdMetrics().get(0);
-            assertEquals(1, metrics.leaderChanges());
+            assertTrue(metrics.quota().isPresent());
             assertFalse(metrics.walFsync().buckets().isEmpty());
             assertFalse(metrics.backendCommit().buckets().isEmpty());
         }

@@ -48,8 +48,7 @@ class ThresholdsTest {
     }
 
     static Stream<Case> cases() {
-        return Stream.of(nodeCases(), etcdMetricsCases(), certificateCases(), clusterCases())
-                .flatMap(cases -> cases);
+        return Stream.of(nodeCases(), certificateCases(), clusterCases()).flatMap(cases -> cases);
     }
 
     private static Stream<Case> nodeCases() {
@@ -87,30 +86,6 @@ class ThresholdsTest {
                 checkCase(Check.QUOTA_USAGE, node().dbSize(2, 1950 * MIB, 1600 * MIB), OK, "20.0 MiB"),
                 checkCase(Check.QUOTA_USAGE, node().quota(-1), OK, "This member has no quota."),
                 checkCase(Check.QUOTA_USAGE, node().withoutMetrics(), UNKNOWN, "timed out"));
-    }
-
-    private static Stream<Case> etcdMetricsCases() {
-        return Stream.of(
-                checkCase(
-                        Check.FSYNC_LATENCY,
-                        node().fsyncs(900, 100),
-                        WARNING,
-                        "WAL fsync p99 is 243.2 ms (threshold 10 ms)."),
-                checkCase(Check.FSYNC_LATENCY, node().commits(900, 100), OK, "p99 is 2 ms"),
-                checkCase(Check.FSYNC_LATENCY, node().fsyncs(98, 1), UNKNOWN, "too few samples (99 in the last 5 min)"),
-                checkCase(Check.FSYNC_LATENCY, node().fsyncs(0, 0), OK, "No writes"),
-                checkCase(Check.FSYNC_LATENCY, node().withoutMetrics(), UNKNOWN, "timed out"),
-                checkCase(Check.FSYNC_LATENCY, node().withSingleScrape(), UNKNOWN, "second scrape"),
-                checkCase(Check.COMMIT_LATENCY, node().commits(900, 100), WARNING, "iostat"),
-                checkCase(Check.COMMIT_LATENCY, node().fsyncs(900, 100), OK, "p99 is 2 ms"),
-                checkCase(Check.LEADER_CHANGES, node().leaderChanges(5, 8), OK, "3 leader changes"),
-                checkCase(
-                        Check.LEADER_CHANGES,
-                        node().leaderChanges(5, 9),
-                        WARNING,
-                        "4 leader changes in the last 60 min"),
-                // The first election is not a leader change.
-                checkCase(Check.LEADER_CHANGES, node().leaderChanges(0, 4), OK, "3 leader changes"));
     }
 
     private static Case expiryCase(NodeFixture node, CheckState state, String text) {
@@ -164,11 +139,7 @@ class ThresholdsTest {
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 200 * MIB), OK, "200.0 MiB of 400.0 MiB"),
                 checkCase(Check.FRAGMENTATION, node().dbSize(2, 99 * MIB, MIB), OK, "larger than 100 MiB"),
                 // etcd 3.3 always reports dbSizeInUse as 0.
-                checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 0), OK, "No member reports"),
-                checkCase(Check.RAFT_LAG, node().applied(2, 5000, 4000), OK, "1000 entries"),
-                checkCase(Check.RAFT_LAG, node().applied(2, 5000, 3999), WARNING, "1001 entries, on m2"),
-                // Learners are excluded.
-                checkCase(Check.RAFT_LAG, node().learner(4).applied(4, 5000, 10), OK, "0 entries"));
+                checkCase(Check.FRAGMENTATION, node().dbSize(2, 400 * MIB, 0), OK, "No member reports"));
     }
 
     @ParameterizedTest
@@ -210,14 +181,7 @@ class ThresholdsTest {
     @ParameterizedTest
     @EnumSource(
             value = Check.class,
-            names = {
-                "DISK_FREE",
-                "FSYNC_LATENCY",
-                "COMMIT_LATENCY",
-                "LEADER_CHANGES",
-                "CERTIFICATE_EXPIRY",
-                "OPEN_FILES"
-            })
+            names = {"DISK_FREE", "CERTIFICATE_EXPIRY", "OPEN_FILES"})
     void views_staleOrMissingMeasurement_isUnknown(Check check) {
         CheckView stale = node().measuredAgo(Duration.ofMinutes(4)).view(check);
         assertEquals(UNKNOWN, stale.state(), stale::toString);
@@ -245,7 +209,7 @@ class ThresholdsTest {
     @Test
     void views_customThresholds_omitsDisabledAndAppliesOverrides() {
         Map<Check, Double> thresholds = Check.thresholds(check -> switch (check) {
-            case RAFT_LAG -> OptionalDouble.empty();
+            case OPEN_FILES -> OptionalDouble.empty();
             case DISK_FREE -> check.parseThreshold("60%");
             default -> check.parseThreshold(check.defaultThreshold());
         });
@@ -253,7 +217,7 @@ class ThresholdsTest {
         List<CheckView> views = node().checks(thresholds);
 
         assertEquals(Check.values().length - 1, views.size());
-        assertTrue(views.stream().noneMatch(view -> view.id().equals("raft-lag")));
+        assertTrue(views.stream().noneMatch(view -> view.id().equals("open-files")));
         assertEquals(WARNING, views.get(0).state());
         assertEquals(60.0, Objects.requireNonNull(views.get(0).threshold()));
         assertEquals(50.0, Objects.requireNonNull(views.get(0).value()));

@@ -46,7 +46,6 @@ class VitalsTest {
                 seconds * SECOND,
                 syncs,
                 new Histogram(List.of(), 0, 0),
-                1,
                 OptionalDouble.empty(),
                 OptionalDouble.empty(),
                 false,
