@@ -59,8 +59,10 @@ scenario_replace_live_host() {
     expected_down=("$leader")
     assert create_spare_host bootstrapped && assert exits_with 3 ctl "$spare" join "$(client_url "$leader")" --yes &&
         assert output_contains 'systemctl stop etcd' && assert on_host "$spare" systemctl stop etcd || return 1
-    assert join_cluster "$spare" "$leader" && assert on_host "$spare" sh -c 'ls /var/lib/etcd/default/member.*/snap/db >/dev/null' &&
-        assert exits_with 0 ctl "$leader" leave --yes && assert on_host "$leader" test ! -e "$(data_directory)/member" &&
+    assert exits_with 3 ctl "$spare" join "$(client_url "$leader")" --replace "$leader" --yes || return 1
+    assert output_contains 'Then retire the old host' || return 1
+    assert join_cluster "$spare" && assert on_host "$spare" sh -c 'ls /var/lib/etcd/default/member.*/snap/db >/dev/null' &&
+        assert exits_with 0 ctl "$leader" leave --yes && assert forget_member "$leader" && assert on_host "$leader" test ! -e "$(data_directory)/member" &&
         output=$(on_host "$leader" etcd-agent --check-config 2>&1 || :) && assert output_contains "$(data_directory)/.touch" &&
         assert exits_with 0 on_host "$leader" dpkg --purge "$(package_name "$agent_runtime")" &&
         assert output_contains "rm -r $(data_directory)/.touch" && host_destroy "$leader"

@@ -1553,7 +1553,7 @@ components:
         failure: { type: string, maxLength: 2000, description: "For start, how the caller's work since the stop has failed. The history shows it." }
         contents: { $ref: "#/components/schemas/SourceContents", description: "For check-join, what the source has reported." }
         requestId: { type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$", description: "The caller's ID for operations that belong together. A start or a stop-for-reboot continues the stop with the same ID." }
-        member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace. For stop-for-rebuild, the source." }
+        member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace, which must not be a serving voter. For stop-for-rebuild, the source." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
         targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: The etcd release that the hook is to install. It is passed as the hook's argument. }
 

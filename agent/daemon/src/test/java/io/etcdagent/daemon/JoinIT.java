@@ -217,7 +217,11 @@ final class JoinIT {
                 assertSucceeded(run(successor, join(survivor)));
                 assertEquals(List.of("node1", "node2", "node3"), memberNames(survivor));
 
-                assertSucceeded(run(newHost, join(leader).withMember(leader.name())));
+                assertEquals(
+                        List.of("member-identified"),
+                        failedGates(run(newHost, join(leader).withMember(leader.name()))));
+                assertSucceeded(run(newHost, join(leader)));
+                assertSucceeded(run(leader, OperationRequest.of(OperationKind.LEAVE)));
 
                 writers.awaitMoreWrites(5, TIMEOUT);
                 assertEquals(List.of(), writers.stopAndFindLostWrites());

@@ -26,7 +26,7 @@ import picocli.CommandLine.Parameters;
                     + " members and asks for confirmation. The host joins"
                     + " as a learner and is promoted once it has caught up. Old data is moved aside, and a failed join is undone.",
             "This is also how a host returns to a cluster that was rebuilt, restored or forked without it.",
-            "With --replace, a dead member is removed first. A live member is removed last, after the new one has been verified.",
+            "With --replace, a dead member is removed first. To replace a running one, join, and then run 'leave' on its host.",
             "If the old data may have writes that the cluster lacks, you must type this member's name, or pass it with --accept-loss. --yes does not accept a loss."
         },
         footer = {
@@ -38,7 +38,7 @@ public final class JoinCommand extends OperationCommands.ReplacingCommand {
     @Parameters(paramLabel = "ENDPOINT", description = "Client URL of any voter in the cluster")
     private String endpoint = "";
 
-    @Option(names = "--replace", paramLabel = "MEMBER", description = "Name or ID of the member to remove")
+    @Option(names = "--replace", paramLabel = "MEMBER", description = "Name or ID of the dead member to remove")
     private @Nullable String replace;
 
     @Mixin

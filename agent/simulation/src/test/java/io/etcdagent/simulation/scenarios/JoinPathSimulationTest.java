@@ -1,12 +1,17 @@
 package io.etcdagent.simulation.scenarios;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.operation.state.JoinPlan;
+import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.simulation.etcd.EtcdNode;
 import io.etcdagent.simulation.etcd.NodeSettings;
@@ -18,6 +23,7 @@ import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Random;
 import java.util.function.Consumer;
 import org.junit.jupiter.api.Tag;
@@ -49,6 +55,7 @@ class JoinPathSimulationTest {
         TWO_WIPED(5),
         NEW_HOST(1, 2, 3),
         REPLACE_DEAD(3),
+        /** The replacement is refused, so the new host joins and then the old one leaves. */
         REPLACE_LIVE(1, 3);
 
         @SuppressWarnings("ImmutableEnumChecker") // never modified
@@ -112,9 +119,8 @@ class JoinPathSimulationTest {
             return switch (setup) {
                 case WIPED, TWO_WIPED -> recover;
                 case STOPPED -> recover.withAcceptLoss(List.of(host.name()));
-                case NEW_HOST -> join;
+                case NEW_HOST, REPLACE_LIVE -> join;
                 case REPLACE_DEAD -> RepairFixture.overriding(GateId.HOST_LOST, replace);
-                case REPLACE_LIVE -> replace;
             };
         }
 
@@ -135,6 +141,11 @@ class JoinPathSimulationTest {
             JoinPathInvariants invariants = new JoinPathInvariants(fixture, host);
             invariants.register();
             addSetupInvariant();
+            if (setup == Setup.REPLACE_LIVE) {
+                fixture.submit(host, request().withMember(last.name()));
+                fixture.awaitIdle(host);
+                assertTrue(isMember(lastId) && !isVoter(host), "a serving voter was replaced");
+            }
             fixture.submit(host, request());
             faults.accept(this);
             fixture.etcd.setLossRate(0);
@@ -152,6 +163,33 @@ class JoinPathSimulationTest {
                     () -> fixture.etcd
                             .committedKeys(SimulatedAgent.KEYS.disruption())
                             .isEmpty());
+        }
+
+        private void retireOldHost() {
+            fixture.settle();
+            fixture.submit(last, OperationRequest.of(OperationKind.LEAVE));
+            fixture.awaitIdle(last);
+            fixture.settle();
+            assertTrue(host.data().orElseThrow().removedMembers().contains(lastId), "the old host has not left");
+            assertTrue(isVoter(host), "the new host does not serve");
+        }
+
+        /** Crashes the agent during the join, and gives it the checkpoint with which 0.5.0 replaced a serving voter. */
+        private void resumeAsPreviousRelease() {
+            assertTrue(fixture.awaitPhase(host, fixture.pick(PHASES)));
+            host.crash(Duration.ofMinutes(1));
+            OperationCheckpoint checkpoint =
+                    host.checkpoints().storedCheckpoint().orElseThrow();
+            JoinPlan plan = Objects.requireNonNull(checkpoint.join());
+            ReplacedMember replaced = new ReplacedMember(lastId.hex(), last.name(), last.name(), /* live= */ true);
+            JoinPlan previousPlan = new JoinPlan(
+                    plan.target(),
+                    plan.origin(),
+                    plan.originMarks(),
+                    replaced,
+                    plan.startOnUndo(),
+                    plan.unblockOnUndo());
+            assertDoesNotThrow(() -> host.checkpoints().write(checkpoint.withJoin(previousPlan)));
         }
 
         private void injectRandomFaults() {
@@ -294,7 +332,9 @@ class JoinPathSimulationTest {
     }
 
     static void liveReplacementScenario(Scheduler scheduler) {
-        new Repair(scheduler, Setup.REPLACE_LIVE).run(repair -> {});
+        Repair repair = new Repair(scheduler, Setup.REPLACE_LIVE);
+        repair.run(ignored -> {});
+        repair.retireOldHost();
     }
 
     static void revivedMemberScenario(Scheduler scheduler) {
@@ -312,6 +352,26 @@ class JoinPathSimulationTest {
     @Tag("sample")
     void deadMemberReturns_isNotRemoved() {
         Scheduler.runMany(2, JoinPathSimulationTest::revivedMemberScenario);
+    }
+
+    @Test
+    void servingVoter_isReplacedByJoinAndLeave() {
+        Scheduler.runMany(2, JoinPathSimulationTest::liveReplacementScenario);
+    }
+
+    @Test
+    void checkpointThatReplacesServingVoter_joinsAndKeepsThatVoter() {
+        Scheduler.runMany(2, scheduler -> {
+            Repair repair = new Repair(scheduler, Setup.REPLACE_LIVE);
+            repair.run(Repair::resumeAsPreviousRelease);
+
+            assertTrue(repair.isVoter(repair.last), "the old member was removed");
+            OperationView join = assertDoesNotThrow(() -> repair.fixture.lastOperation(repair.host));
+            assertTrue(
+                    Objects.requireNonNull(join.notice()).next().stream()
+                            .anyMatch(step -> "etcd-agentctl leave".equals(step.command())),
+                    join::toString);
+        });
     }
 
     @Test

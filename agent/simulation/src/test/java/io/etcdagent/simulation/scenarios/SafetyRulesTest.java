@@ -421,12 +421,12 @@ class SafetyRulesTest {
                             "removeDeadMember(); advanceDurably(",
                             "advanceDurably(")),
             new Rule(
-                    "a live member is removed after its replacement is promoted",
+                    "a join does not remove a serving voter",
                     Simulation.LIVE_REPLACEMENT,
                     new Mutation(
-                            "operation/replace/JoinOperation",
-                            "new ReplacementPlan(plan.deadMember()",
-                            "new ReplacementPlan(Optional.ofNullable(plan.replaced())")),
+                            "decision/gates/JoinGates",
+                            "hard(GateId.MEMBER_IDENTIFIED, JoinGates::replacedMemberIdentified),",
+                            "")),
             new Rule(
                     "a new member is added as a learner",
                     Simulation.JOIN_PATH,

@@ -156,9 +156,13 @@ public final class JoinGates {
             return findReplaced(cluster, replace, host.configuredMember());
         }
 
-        /** Returns the members that stay in the cluster, at least until the new member has been verified. */
+        /** Returns the members that stay in the cluster. A serving voter is never replaced. */
         private OtherMembers remainingMembers() {
-            return new OtherMembers(members(), replaced().filter(member -> isRemovedFirst(member, cluster)), cluster);
+            return new OtherMembers(members(), replaced().filter(member -> !isServingVoter(member)), cluster);
+        }
+
+        private boolean isServingVoter(Member member) {
+            return cluster.servingVoters().contains(member);
         }
     }
 
@@ -175,14 +179,6 @@ public final class JoinGates {
                         .filter(member -> !cluster.isServing(member))
                         .toList());
         return matches.size() == 1 ? Optional.of(matches.get(0)) : Optional.empty();
-    }
-
-    /**
-     * Returns whether a replaced member is removed before the new one is added. etcd refuses to add a member while a
-     * voter is down or a learner exists. A serving voter is removed last, so that the failure tolerance never drops.
-     */
-    public static boolean isRemovedFirst(Member replaced, ClusterView cluster) {
-        return replaced.learner() || !cluster.isServing(replaced);
     }
 
     /** Evaluates all gates. The lock gate is included only if the operation holds the lock. */
@@ -295,7 +291,7 @@ public final class JoinGates {
                                 .optional());
     }
 
-    /** Passes if the member to replace is unambiguous, and is either a serving voter or safe to remove first. */
+    /** Passes if the member to replace is unambiguous, and safe to remove before the new one is added. */
     private static GateResult replacedMemberIdentified(JoinContext context) {
         Member member = context.replaced().orElse(null);
         if (member == null) {
@@ -313,8 +309,15 @@ public final class JoinGates {
                     RemovalGates.describeForeignAddress(member),
                     "Give this host its own name and addresses. Only if no other host runs that member, pass its ID to --replace.");
         }
-        if (!isRemovedFirst(member, context.cluster())) {
-            return pass(member.label() + " is running, so it will be removed after the new member has been verified.");
+
+        if (context.isServingVoter(member)) {
+            Spelling spelling = context.host().spelling();
+            return fail(
+                            member.label() + " is running, and --replace is for a member that is down.",
+                            spelling.spell(Steps.join(context.cluster().servingVoters())
+                                    .withPurpose("First add this host")),
+                            spelling.spell(Steps.leaveAfterJoin(member.hostName())))
+                    .withCause(GateId.NOT_A_MEMBER);
         }
         if (!member.learner() && context.cluster().liveness(member) == Liveness.ALIVE) {
             return fail(
@@ -407,8 +410,7 @@ public final class JoinGates {
         NextStep showSettings = showSettings(context.host());
         Optional<Member> replaced = context.replaced();
         for (Member member : context.remainingMembers().all()) {
-            boolean sameName = member.name().equals(local.name()) && !member.equals(replaced.orElse(null));
-            if (sameName || local.sharesPeerUrl(member)) {
+            if (member.name().equals(local.name()) || local.sharesPeerUrl(member)) {
                 GateResult result = fail(
                         member.label() + " already has the "
                                 + (local.sharesPeerUrl(member)

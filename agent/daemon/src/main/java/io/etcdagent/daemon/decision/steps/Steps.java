@@ -76,6 +76,12 @@ public final class Steps {
                 new Operate(OperationRequest.of(OperationKind.JOIN).withEndpoint(endpoint.toString())));
     }
 
+    /** Returns the step that retires a running host once its successor has joined. */
+    public static Step leaveAfterJoin(String host) {
+        return Step.at(Place.named(host), "Then retire the old host", Operate.LEAVE)
+                .asSequel();
+    }
+
     /** Returns a join through one of the voters. Its endpoint is a placeholder if other hosts can reach none. */
     public static OperationRequest joinRequest(List<Member> voters) {
         return OperationRequest.of(OperationKind.JOIN)

@@ -130,7 +130,6 @@ final class JoinGateCheck {
         OperationRequest request = stage.request();
         Optional<String> replace = Optional.ofNullable(request.member());
         Optional<Member> replaced = JoinGates.findReplaced(cluster, replace, host.configuredMember());
-        Optional<Member> removedFirst = replaced.filter(member -> JoinGates.isRemovedFirst(member, cluster));
         ConfiguredMember local = host.configuredMember();
         LocalNode node = new LocalNode(
                 cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), localEtcd.host());
@@ -141,14 +140,12 @@ final class JoinGateCheck {
                         ? services.coordination().record()
                         : replacement.recordOf().apply(cluster),
                 disruption -> node.isOriginOf(disruption)
-                        || removedFirst
-                                .filter(member -> member.id().hex().equals(disruption.memberId()))
+                        || replaced.filter(member -> member.id().hex().equals(disruption.memberId()))
                                 .isPresent());
         if (slowChecks == null || verdict == null) {
             UniqueWrites writes = replacement.inspector().compare(host.observation(), cluster);
-            verdict = verdict == null
-                    ? new DataVerdict(writes, findDoubt(host, cluster, removedFirst))
-                    : verdict.and(writes);
+            verdict =
+                    verdict == null ? new DataVerdict(writes, findDoubt(host, cluster, replaced)) : verdict.and(writes);
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
                     replacement.peerCheck().checkOutbound(cluster, host.isEtcdDown()),
@@ -177,8 +174,8 @@ final class JoinGateCheck {
                 host,
                 gates,
                 Optional.of(cluster),
-                replaced.map(member -> new ReplacedMember(
-                        member.id().hex(), member.label(), member.hostName(), removedFirst.isEmpty())),
+                replaced.map(member ->
+                        new ReplacedMember(member.id().hex(), member.label(), member.hostName(), /* live= */ false)),
                 replaced.isEmpty()
                         && host.servesIn(cluster)
                         && host.observation()

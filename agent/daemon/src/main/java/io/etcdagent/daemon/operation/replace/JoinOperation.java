@@ -3,7 +3,6 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.JoinGates.HostState;
 import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -18,7 +17,6 @@ import io.etcdagent.daemon.observation.probe.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.MemberRemoval;
 import io.etcdagent.daemon.operation.OperationAbortedException;
-import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
@@ -31,7 +29,6 @@ import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.daemon.operation.state.ReplacementPlan;
-import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -238,7 +235,7 @@ public final class JoinOperation extends MemberReplacement {
     }
 
     @Override
-    OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException {
+    OperationResult beforeCleanup(OperationResult result) {
         OperationResult outcome = joinPlan()
                 .deadMember()
                 .map(member -> result.withDetail(member.label() + " was removed."))
@@ -247,9 +244,10 @@ public final class JoinOperation extends MemberReplacement {
             outcome = outcome.withNotice(
                     outcome.notice().withNext(localEtcd.spelling().here("To start etcd at boot", Control.ENABLE)));
         }
-        Optional<ReplacedMember> liveMember = joinPlan().liveMember();
-        if (liveMember.isPresent()) {
-            outcome = removeLiveMember(liveMember.get(), outcome, dataMatches);
+        Optional<ReplacedMember> keptMember = joinPlan().keptMember();
+        if (keptMember.isPresent() && result.state() == OperationState.SUCCEEDED) {
+            Step leave = Steps.leaveAfterJoin(keptMember.get().host());
+            outcome = outcome.withNotice(outcome.notice().withNext(spell(leave)));
         }
         Optional.ofNullable(joinPlan().replaced()).ifPresent(member -> deleteKeys(member.memberId()));
         return outcome.withDetail(observer.observeCluster().failureTolerance().describe())
@@ -273,44 +271,6 @@ public final class JoinOperation extends MemberReplacement {
         } catch (CoordinationException e) {
             run.reportProgress(e.getMessage());
         }
-    }
-
-    /**
-     * Removes the replaced member while it is still running. A failure ends the join, because retrying would hold the
-     * disruption record and block the repair of another member.
-     */
-    private OperationResult removeLiveMember(ReplacedMember member, OperationResult result, boolean dataMatches)
-            throws InterruptedException {
-        String error = "the new member's data has not been verified";
-        if (dataMatches) {
-            // Do not checkpoint this phase, because a checkpointed REMOVE phase means that the new member has not been
-            // added yet.
-            run.events().enterPhase(Phase.REMOVE, "removing " + member.label());
-            try {
-                new MemberRemoval(services).remove(run, member.memberId());
-                return result.withNotice(result.notice()
-                        .withDetail(member.label() + " was removed.")
-                        .withNext(spell(Steps.LEAVE
-                                .withPurpose("To prevent its etcd from restarting")
-                                .on(member.host()))));
-            } catch (EtcdException e) {
-                error = e.getMessage();
-            }
-        }
-        return removalFailed(result, member, error, localEtcd.spelling());
-    }
-
-    /** Adds a failed removal of the replaced member to the result. An earlier failure remains the summary. */
-    static OperationResult removalFailed(
-            OperationResult result, ReplacedMember member, String error, Spelling spelling) {
-        Notice notice = result.state() == OperationState.SUCCEEDED
-                ? result.notice().asCauseOf("The new member has joined, but " + member.label() + " was not removed.")
-                : result.notice();
-        return OperationResult.of(
-                OperationState.FAILED,
-                notice.withDetail("Cannot remove " + member.label() + ": " + error)
-                        .withNext(spelling.spell(
-                                Steps.LEAVE.withPurpose("To remove it").on(member.host()))));
     }
 
     // ---- undoing ----
@@ -482,14 +442,8 @@ public final class JoinOperation extends MemberReplacement {
     }
 
     private void reportPlan(Optional<ReplacedMember> replaced) {
-        OperationEvents events = run.events();
-        replaced.filter(member -> !member.live())
-                .ifPresent(member -> events.enterPhase(
-                        Phase.REMOVE, "would remove " + member.label() + " from the cluster (irreversible)"));
+        replaced.ifPresent(member -> run.events()
+                .enterPhase(Phase.REMOVE, "would remove " + member.label() + " from the cluster (irreversible)"));
         reportPlan("would stop etcd and add " + run.node().memberName() + ", as a learner at first (except on 3.3)");
-
-        replaced.filter(ReplacedMember::live)
-                .ifPresent(member -> events.enterPhase(
-                        Phase.REMOVE, "would then remove " + member.label() + " from the cluster (irreversible)"));
     }
 }

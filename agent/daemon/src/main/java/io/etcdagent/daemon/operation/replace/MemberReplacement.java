@@ -173,10 +173,9 @@ abstract class MemberReplacement extends ResumableOperation {
     /**
      * Runs a subclass's last steps once the new member is healthy, under the disruption record. Must be idempotent.
      *
-     * @param dataMatches whether the new member's data is known to match that of another member
      * @return the result to report
      */
-    OperationResult beforeCleanup(OperationResult result, boolean dataMatches) throws InterruptedException {
+    OperationResult beforeCleanup(OperationResult result) {
         return result;
     }
 
@@ -811,8 +810,7 @@ abstract class MemberReplacement extends ResumableOperation {
             return finish(
                     OperationState.SUCCEEDED,
                     successNotice.withDetail(
-                            "Its data matches that of " + equal.peer() + " at revision " + equal.revision() + "."),
-                    /* dataMatches= */ true);
+                            "Its data matches that of " + equal.peer() + " at revision " + equal.revision() + "."));
         }
         MemberStart memberStart = lifecycle.newStart(run);
         if (result instanceof ComparisonResult.Inconclusive inconclusive) {
@@ -888,13 +886,8 @@ abstract class MemberReplacement extends ResumableOperation {
         }
     }
 
-    private OperationResult finish(OperationState state, Notice outcome) throws InterruptedException {
-        return finish(state, outcome, false);
-    }
-
-    private OperationResult finish(OperationState state, Notice outcome, boolean dataMatches)
-            throws InterruptedException {
-        OperationResult result = beforeCleanup(OperationResult.of(state, outcome), dataMatches);
+    private OperationResult finish(OperationState state, Notice outcome) {
+        OperationResult result = beforeCleanup(OperationResult.of(state, outcome));
         List<Path> oldDataPaths = memberData.findMovedAside(run.checkpoint());
         Notice notice = result.notice()
                 .withDetails(oldDataPaths.stream()

@@ -34,7 +34,7 @@ public record JoinPlan(
      * @param id the member ID in hexadecimal
      * @param label the name and ID, for messages
      * @param host the name of the member's host, as shown to operators
-     * @param live whether the member is a healthy voter, in which case it is removed last instead of first
+     * @param live true only in a checkpoint of 0.5.0, which accepted a serving voter. That member must not be removed
      */
     @Json
     public record ReplacedMember(String id, String label, String host, boolean live) {
@@ -49,8 +49,8 @@ public record JoinPlan(
         return Optional.ofNullable(replaced).filter(member -> !member.live());
     }
 
-    /** Returns the member to remove after the new one has been verified. */
-    public Optional<ReplacedMember> liveMember() {
+    /** Returns the serving member that a join of 0.5.0 was to replace. The operator has to make it leave. */
+    public Optional<ReplacedMember> keptMember() {
         return Optional.ofNullable(replaced).filter(ReplacedMember::live);
     }
 }

@@ -19,9 +19,11 @@ import io.etcdagent.daemon.observation.cluster.Liveness;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
 import java.net.URI;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Stream;
@@ -48,7 +50,7 @@ final class JoinGatesTest {
         cluster.unreachable(3, Liveness.DEAD);
         assertFailed(GateId.OTHERS_HEALTHY);
         replace = Optional.of("m2");
-        assertFailed(GateId.OTHERS_HEALTHY);
+        assertFailed(GateId.MEMBER_IDENTIFIED, GateId.OTHERS_HEALTHY);
         replace = Optional.of(id(3).hex());
         assertFailed();
     }
@@ -63,13 +65,26 @@ final class JoinGatesTest {
     }
 
     @Test
-    void check_liveMemberReplaced_mayReuseNameButNotPeerUrl() {
+    void check_servingVoterReplaced_failsWithJoinAndLeave() {
+        replace = Optional.of("m3");
+        List<NextStep> steps = assertFailed(GateId.MEMBER_IDENTIFIED).get(0).next();
+
+        assertEquals(
+                List.of("etcd-agentctl join http://127.0.0.2:2379", "etcd-agentctl leave"),
+                steps.stream().map(NextStep::command).toList());
+        assertEquals(
+                List.of("m3"), Objects.requireNonNull(steps.get(1).target()).names());
+    }
+
+    @Test
+    void check_nameOrPeerUrlOfServingVoter_fails() {
         name = "m3";
         assertFailed(GateId.UNIQUE_MEMBER);
         replace = Optional.of("m3");
-        assertFailed();
+        assertFailed(GateId.MEMBER_IDENTIFIED, GateId.UNIQUE_MEMBER);
+        name = "m9";
         url = peerUrl(3);
-        assertFailed(GateId.UNIQUE_MEMBER);
+        assertFailed(GateId.MEMBER_IDENTIFIED, GateId.UNIQUE_MEMBER);
     }
 
     @Test
@@ -151,7 +166,7 @@ final class JoinGatesTest {
                 Optional.empty());
     }
 
-    private void assertFailed(GateId... expected) {
+    private List<GateView> assertFailed(GateId... expected) {
         HostState host = new HostState(
                 own.unit(Optional.of(unit)).observation(),
                 ClusterFixture.configured(name, Optional.empty(), url),
@@ -166,10 +181,10 @@ final class JoinGatesTest {
                 Optional.empty(),
                 List.of(),
                 new DataState.Movable(List.of(), 2, 1));
+        List<GateView> failed = Gate.failed(JoinGates.check(context, Optional.empty(), Set.of()));
         assertEquals(
                 Stream.of(expected).map(GateId::wireName).toList(),
-                Gate.failed(JoinGates.check(context, Optional.empty(), Set.of())).stream()
-                        .map(GateView::name)
-                        .toList());
+                failed.stream().map(GateView::name).toList());
+        return failed;
     }
 }
