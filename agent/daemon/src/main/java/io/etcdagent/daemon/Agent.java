@@ -48,6 +48,7 @@ import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
 import io.etcdagent.daemon.etcd.keyspace.DataReader;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
@@ -692,15 +693,15 @@ public final class Agent implements AutoCloseable {
     }
 
     /** Returns the quota of the running etcd, falling back to the configured quota. */
-    private OptionalLong quota() {
-        OptionalLong runningQuota = nodeMonitor.currentQuota();
-        if (runningQuota.isPresent()) {
+    private Quota quota() {
+        Quota runningQuota = nodeMonitor.currentQuota();
+        if (runningQuota.isKnown()) {
             return runningQuota;
         }
         return platform.discover(config.deployment())
                 .member()
-                .map(LocalMember::quotaBytes)
-                .orElse(OptionalLong.empty());
+                .map(LocalMember::quota)
+                .orElse(Quota.UNKNOWN);
     }
 
     // ---- for the daemon and the simulation ----

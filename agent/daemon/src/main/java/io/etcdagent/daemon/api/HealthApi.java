@@ -198,7 +198,7 @@ public final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor
 
     @Override
     public OptionalLong quotaBytes() {
-        return reports.localChecks().node().quotaBytes();
+        return reports.localChecks().node().quota().limit();
     }
 
     @Override
@@ -206,7 +206,8 @@ public final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor
         // The alarm may have been raised or cleared a moment ago.
         refresh();
         Spelling spelling = reports.spelling();
-        return spelling.spell(new SpacePlanner(monitor.latest().cluster(), quotaBytes())
+        return spelling.spell(new SpacePlanner(
+                        monitor.latest().cluster(), reports.localChecks().node().quota())
                 .plan(usage, services.localEtcd().etcdctlForAnyVoter(), spelling.supervisor()));
     }
 

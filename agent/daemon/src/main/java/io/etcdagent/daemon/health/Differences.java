@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -83,11 +84,8 @@ public final class Differences {
             EtcdSettings settings = local.settings();
             TIMEOUTS.forEach((name, fallback) ->
                     values.put(name, settings.get(name).map(SourcedValue::value).orElse(fallback)));
-            values.put(
-                    QUOTA,
-                    local.quotaBytes().isPresent()
-                            ? Long.toString(local.quotaBytes().getAsLong())
-                            : "off");
+            OptionalLong quota = local.quota().limit();
+            values.put(QUOTA, quota.isPresent() ? Long.toString(quota.getAsLong()) : "off");
             values.put(CLIENT_AUTH, onOrOff(settings.isEnabled(CLIENT_AUTH) || settings.isSet("trusted-ca-file")));
         });
         values.values().removeIf(value -> !FieldRules.isId(value));

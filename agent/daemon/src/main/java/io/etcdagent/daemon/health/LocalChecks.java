@@ -20,7 +20,7 @@ public record LocalChecks(
 
     /** Returns their latest results. Does not block. */
     List<CheckView> latest(ClusterView view) {
-        SpacePlanner space = new SpacePlanner(view, node.quotaBytes());
+        SpacePlanner space = new SpacePlanner(view, node.quota());
         return Stream.of(
                         node.checks().stream().map(check -> withSpaceSteps(check, space, spelling)),
                         preflight.latestChecks().stream(),

@@ -3,13 +3,13 @@ package io.etcdagent.daemon.health;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.decision.advice.SpacePlanner;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import java.util.List;
-import java.util.OptionalLong;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -25,7 +25,7 @@ class LocalChecksTest {
     void withSpaceSteps_singleMember_defragmentsOnlyIfFreePagesExplainWarning(
             DiagnosisId id, long inUse, String command) {
         SpacePlanner space = new SpacePlanner(
-                ClusterFixture.withLeader(1, 1).dbSize(1, 900, inUse).cluster(), OptionalLong.of(1000));
+                ClusterFixture.withLeader(1, 1).dbSize(1, 900, inUse).cluster(), new Quota(1000));
         CheckView warning = CheckView.warning(id, "Full.", "", ClusterFixture.SPELLING.spell(Thresholds.SHOW_SPACE));
 
         CheckView result = LocalChecks.withSpaceSteps(warning, space, ClusterFixture.SPELLING);

@@ -192,10 +192,7 @@ public final class AgentMetrics {
     }
 
     static void writeMeasurements(PrometheusText page, NodeMeasurements measurements) {
-        // The quota is negative if it is disabled.
-        measurements.quota().stream()
-                .filter(bytes -> bytes > 0)
-                .forEach(bytes -> page.put("etcd_agent_quota_bytes", bytes));
+        measurements.quota().limit().ifPresent(bytes -> page.put("etcd_agent_quota_bytes", bytes));
         for (DiskSpace disk : measurements.disks()) {
             if (disk.failure().isEmpty()) {
                 String path = disk.directory().toString();

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.decision.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.decision.gates.GatePreview;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.protocol.Action.Control;
@@ -16,7 +17,6 @@ import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.stream.Collectors;
 
 /** Plans for the cluster's data: alarms, lost writes, and a quorum that depends on data that differs. */
@@ -62,7 +62,7 @@ final class DataRows extends Rows {
                                     .afterSentence("NOSPACE blocks the replacement while this member is listed."))
                     : readLog();
         }
-        OptionalLong quota = state.host().config().map(LocalMember::quotaBytes).orElse(OptionalLong.empty());
+        Quota quota = state.host().config().map(LocalMember::quota).orElse(Quota.UNKNOWN);
         List<Step> steps = new SpacePlanner(target, quota).planFromAlarm();
         return Plan.of(
                         RepairAction.CLEAR_ALARM,

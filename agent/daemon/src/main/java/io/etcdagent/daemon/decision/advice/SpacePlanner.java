@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.resources.Thresholds;
@@ -36,15 +37,6 @@ import java.util.stream.Collectors;
  */
 public final class SpacePlanner {
 
-    /** The usage above which a database nears its quota. The check {@code quota-usage} has the same default. */
-    private static final int NEAR_QUOTA_PERCENT = 80;
-
-    /** The usage above which NOSPACE is not cleared, because etcd would soon raise it again. */
-    public static final int MAX_PERCENT_AFTER_ALARM = 90;
-
-    /** The usage up to which the pages in use are no concern, whatever they hold. */
-    private static final int HARMLESS_PERCENT = 50;
-
     /** The share of the quota that is worth reclaiming from a database that nears it. */
     private static final int MIN_GAIN_PERCENT = 5;
 
@@ -57,17 +49,21 @@ public final class SpacePlanner {
             Steps.CLEAR_ALARM.withPurpose("To discard old revisions and clear the alarm");
 
     private final ClusterView cluster;
-    private final long quotaBytes;
+    private final Quota quota;
 
     /**
      * Creates a planner for the cluster as it is now.
      *
-     * @param quota the local member's quota in bytes, which is assumed for all members. Empty if it is unknown, and
-     *     empty or negative if there is none
+     * @param quota the local member's quota, which is assumed for all members
      */
-    public SpacePlanner(ClusterView cluster, OptionalLong quota) {
+    public SpacePlanner(ClusterView cluster, Quota quota) {
         this.cluster = cluster;
-        this.quotaBytes = quota.orElse(0) > 0 ? quota.getAsLong() : Long.MAX_VALUE;
+        this.quota = quota;
+    }
+
+    /** Creates a planner for a limit in bytes, which is empty if it is unknown. */
+    public SpacePlanner(ClusterView cluster, OptionalLong quotaBytes) {
+        this(cluster, new Quota(quotaBytes.orElse(0)));
     }
 
     /**
@@ -89,10 +85,10 @@ public final class SpacePlanner {
     /** The alarm blocks the lock that a defragmentation needs, so the one operation that clears it does everything. */
     private List<Step> planDuringAlarm(SpaceUsage usage, Etcdctl etcdctl, Supervisor supervisor) {
         List<Step> steps = new ArrayList<>(
-                exceeds(usage.fileBytes() - usage.freeBytes() - usage.compactableBytes(), MAX_PERCENT_AFTER_ALARM)
+                quota.lacksRoomAt(usage.fileBytes() - usage.freeBytes() - usage.compactableBytes())
                         ? makeRoom(etcdctl, supervisor)
                         : List.of(
-                                hasLittleInUse() || !exceeds(usage.compactableBytes(), 1)
+                                hasLittleInUse() || quota.percentOf(usage.compactableBytes()) <= 1
                                         ? Steps.CLEAR_ALARM
                                         : COMPACT_AND_CLEAR_ALARM));
         // The measured member need not be the one that is full.
@@ -110,7 +106,7 @@ public final class SpacePlanner {
         long compactable = usage.compactableBytes();
         // Free pages alone may make enough room, and releasing them loses nothing.
         long inUse = file - usage.freeBytes();
-        boolean compacts = isWorthReclaiming(compactable, exceeds(inUse, HARMLESS_PERCENT) ? file : inUse);
+        boolean compacts = isWorthReclaiming(compactable, quota.isHalfFilledBy(inUse) ? file : inUse);
         long gain = usage.freeBytes() + (compacts ? compactable : 0);
         boolean shrinks = compacts || isWorthReclaiming(gain, file);
 
@@ -126,7 +122,7 @@ public final class SpacePlanner {
                 || cluster.status(voter.id())
                         .filter(status -> isWorthReclaiming(status.dbSize() - inUse, status.dbSize()))
                         .isPresent()));
-        if (exceeds(shrinks ? file - gain : file, NEAR_QUOTA_PERCENT)) {
+        if (quota.isNearlyFilledBy(shrinks ? file - gain : file)) {
             steps.addAll(
                     steps.isEmpty()
                             ? makeRoom(etcdctl, supervisor)
@@ -162,12 +158,12 @@ public final class SpacePlanner {
     /** Returns whether all voters are known to be far below the quota without their free pages. */
     public boolean hasLittleInUse() {
         // etcd 3.3 does not report the size in use, which then reads as 0.
-        return quotaBytes != Long.MAX_VALUE
+        return quota.limit().isPresent()
                 && voters().stream()
                         .map(voter -> cluster.status(voter.id())
                                 .map(MemberStatus::dbSizeInUse)
                                 .orElse(0L))
-                        .allMatch(inUse -> inUse > 0 && !exceeds(inUse, HARMLESS_PERCENT));
+                        .allMatch(inUse -> inUse > 0 && !quota.isHalfFilledBy(inUse));
     }
 
     /** Returns the defragmentation of the selected voters, in the form that a cluster of this size accepts. */
@@ -209,7 +205,7 @@ public final class SpacePlanner {
 
     /** Returns the step that doubles the quota. */
     public Step raiseQuota(Supervisor supervisor) {
-        long bytes = 2 * Math.max(cluster.maxDbSize(), quotaBytes == Long.MAX_VALUE ? 0 : quotaBytes);
+        long bytes = 2 * Math.max(cluster.maxDbSize(), quota.limit().orElse(0));
         if (supervisor == Supervisor.KUBELET) {
             return Step.manual("Set --quota-backend-bytes=" + bytes + " in " + KubeadmSpelling.MANIFEST
                     + ". That restarts etcd, so wait until it serves again before you edit the next host");
@@ -236,13 +232,9 @@ public final class SpacePlanner {
 
     /** Returns whether the gain is a noticeable part of a quota that is near, or most of a file that is not small. */
     private boolean isWorthReclaiming(long gainBytes, long fileBytes) {
-        boolean large = fileBytes >= LARGE_FILE_BYTES || exceeds(fileBytes, HARMLESS_PERCENT);
-        return (exceeds(fileBytes, NEAR_QUOTA_PERCENT) && exceeds(gainBytes, MIN_GAIN_PERCENT))
+        boolean large = fileBytes >= LARGE_FILE_BYTES || quota.isHalfFilledBy(fileBytes);
+        return (quota.isNearlyFilledBy(fileBytes) && quota.percentOf(gainBytes) > MIN_GAIN_PERCENT)
                 || (large && gainBytes > fileBytes / 2);
-    }
-
-    private boolean exceeds(long bytes, int percentOfQuota) {
-        return 100.0 * bytes / quotaBytes > percentOfQuota;
     }
 
     private boolean hasAlarm() {

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.preflight.StartSafety;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.spelling.Spelling;
@@ -21,15 +22,11 @@ import java.net.URI;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.Set;
 import java.util.stream.Collectors;
 
 /** The gates that decide whether restored data would work on a host, and whether its old member may come back. */
 public final class RestoreGates {
-
-    /** The space below the quota that the agents need for the locks and the records of the joins. */
-    private static final long QUOTA_RESERVE_BYTES = 256 << 10;
 
     private RestoreGates() {}
 
@@ -37,10 +34,10 @@ public final class RestoreGates {
      * What a host brings to a new cluster.
      *
      * @param version the version of etcd's next start, or empty if the agent cannot run it
-     * @param quotaBytes the quota of that start, or empty if it is disabled or unknown
+     * @param quota the quota of that start
      * @param user empty if the agent has neither a login nor a client certificate
      */
-    public record HostProfile(Optional<EtcdVersion> version, OptionalLong quotaBytes, Optional<AgentUser> user) {}
+    public record HostProfile(Optional<EtcdVersion> version, Quota quota, Optional<AgentUser> user) {}
 
     /**
      * The user as which the agent calls etcd.
@@ -49,11 +46,6 @@ public final class RestoreGates {
      * @param present that user in the member's present data, if it can be read
      */
     public record AgentUser(String name, String nameDigest, boolean usesPassword, Optional<UserDigest> present) {}
-
-    /** Returns whether etcd accepts the agents' writes with a database of this size. */
-    public static boolean fitsQuota(long bytes, OptionalLong quotaBytes) {
-        return quotaBytes.isEmpty() || bytes <= quotaBytes.getAsLong() - QUOTA_RESERVE_BYTES;
-    }
 
     /**
      * Checks whether a host's etcd and agent could work with the data.
@@ -83,7 +75,7 @@ public final class RestoreGates {
     }
 
     private static GateResult withinQuota(SourceContents contents, HostProfile host) {
-        if (fitsQuota(contents.bytes(), host.quotaBytes())) {
+        if (!host.quota().refusesWritesAt(contents.bytes())) {
             return pass("The data fits into etcd's quota.");
         }
         if (contents.mayShrink()) {
@@ -91,7 +83,7 @@ public final class RestoreGates {
         }
         return fail(
                 "The data has " + FileSize.format(contents.bytes()) + ", and etcd's quota is "
-                        + FileSize.format(host.quotaBytes().orElseThrow())
+                        + host.quota().describe()
                         + ", so the new cluster would refuse writes.",
                 NextStep.manual(
                         "Raise quota-backend-bytes in etcd's settings on all hosts. etcd need not be restarted"));

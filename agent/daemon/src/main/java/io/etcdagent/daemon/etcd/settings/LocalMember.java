@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
@@ -12,7 +13,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -233,20 +233,20 @@ public record LocalMember(
                 .orElse(UrlHost.of(peerUrl));
     }
 
-    /** Returns the database quota, or empty if it is disabled or the setting is malformed. */
-    public OptionalLong quotaBytes() {
-        return quotaBytes(settings);
+    /** Returns the database quota, which is unknown if the setting is malformed. */
+    public Quota quota() {
+        return quota(settings);
     }
 
-    /** Like {@link #quotaBytes()}, for any settings. */
-    public static OptionalLong quotaBytes(EtcdSettings settings) {
+    /** Like {@link #quota()}, for any settings. */
+    public static Quota quota(EtcdSettings settings) {
         try {
             long quota = settings.get("quota-backend-bytes")
                     .map(setting -> Long.decode(setting.value().strip()))
                     .orElse(0L);
-            return quota < 0 ? OptionalLong.empty() : OptionalLong.of(quota == 0 ? DEFAULT_QUOTA_BYTES : quota);
+            return new Quota(quota == 0 ? DEFAULT_QUOTA_BYTES : quota);
         } catch (NumberFormatException e) {
-            return OptionalLong.empty();
+            return Quota.UNKNOWN;
         }
     }
 

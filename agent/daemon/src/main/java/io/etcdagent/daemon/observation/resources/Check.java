@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.observation.resources;
 
+import io.etcdagent.daemon.etcd.model.Quota;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.Locale;
@@ -21,7 +22,7 @@ public enum Check {
                     + " of the database."),
     QUOTA_USAGE(
             Unit.PERCENT,
-            "80%",
+            Quota.NEAR_PERCENT + "%",
             "At the quota, etcd raises the NOSPACE alarm and the cluster rejects writes until it is cleared."
                     + " The upstream etcd alert fires at 95%."),
     COMPACTION(

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import java.io.IOException;
@@ -23,7 +24,6 @@ import java.util.regex.Pattern;
  * version reports the optional values.
  *
  * @param timestampNanos the time of the scrape, on a monotonic clock
- * @param quota the database size limit, or a negative value if unlimited
  * @param compactRevision the revision of the latest compaction, which is not positive if there has been none
  * @param sendingSnapshot whether a snapshot is being sent to a client or a peer
  */
@@ -32,7 +32,7 @@ public record EtcdMetrics(
         Histogram walFsync,
         Histogram backendCommit,
 
-        OptionalDouble quota,
+        Quota quota,
         OptionalDouble compactRevision,
         boolean sendingSnapshot,
         Load load) {
@@ -147,7 +147,8 @@ public record EtcdMetrics(
                 timestampNanos,
                 histogram(samples, "etcd_disk_wal_fsync_duration_seconds"),
                 histogram(samples, "etcd_disk_backend_commit_duration_seconds"),
-                optional(samples, "etcd_server_quota_backend_bytes"),
+                new Quota((long)
+                        optional(samples, "etcd_server_quota_backend_bytes").orElse(0)),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
                         || sum(samples, "grpc_server_started_total") > snapshotsEnded(samples),

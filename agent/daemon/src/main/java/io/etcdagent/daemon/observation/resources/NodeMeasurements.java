@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.observation.resources;
 
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import java.io.IOException;
 import java.nio.file.FileStore;
@@ -7,14 +8,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 
 /**
  * Measurements of this node that are not part of a member's status.
  *
  * @param etcdMetrics the scrapes of the last minutes, oldest first, or empty if the latest scrape failed
  * @param etcdMetricsFailure the error from the latest scrape
- * @param quota the database size limit in bytes. Negative if unlimited, empty if unknown
  * @param autoCompaction whether etcd is configured to compact its history
  * @param disks the file systems of etcd's data and WAL, or empty if their paths are unknown
  * @param certificates the certificate and CA files of etcd and the agent
@@ -24,7 +23,7 @@ import java.util.OptionalLong;
 public record NodeMeasurements(
         List<EtcdMetrics> etcdMetrics,
         Optional<String> etcdMetricsFailure,
-        OptionalLong quota,
+        Quota quota,
         boolean autoCompaction,
         DatabaseHistory history,
         List<DiskSpace> disks,

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.observation.resources;
 
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
@@ -28,8 +29,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalDouble;
-import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -100,7 +99,7 @@ public final class NodeMonitor implements AutoCloseable {
      */
     public record Sources(
             List<URI> metricsUrls,
-            OptionalLong quota,
+            Quota quota,
             boolean autoCompaction,
             List<Path> directories,
             List<Path> certificates) {
@@ -125,7 +124,7 @@ public final class NodeMonitor implements AutoCloseable {
                             // Prefer plain HTTP, which needs no handshake.
                             .sorted(Comparator.comparing(url -> !"http".equals(url.getScheme())))
                             .toList(),
-                    member.map(LocalMember::quotaBytes).orElse(OptionalLong.empty()),
+                    member.map(LocalMember::quota).orElse(Quota.UNKNOWN),
                     member.map(LocalMember::hasAutoCompaction).orElse(false),
                     member.stream()
                             .flatMap(localMember -> Stream.concat(
@@ -197,23 +196,18 @@ public final class NodeMonitor implements AutoCloseable {
                 time.nanos() - latest().map(NodeMeasurements::timestampNanos).orElse(startNanos));
     }
 
-    /** Returns the quota in bytes as it was last measured, or empty if there is none or it is unknown. */
-    public OptionalLong quotaBytes() {
-        return latest().stream()
-                .flatMapToLong(measured -> measured.quota().stream())
-                .filter(bytes -> bytes > 0)
-                .findFirst();
+    /** Returns the quota as it was last measured. */
+    public Quota quota() {
+        return latest().map(NodeMeasurements::quota).orElse(Quota.UNKNOWN);
     }
 
     /** Queries etcd for its current quota, which may have been raised since the last measurement. */
-    public OptionalLong currentQuota() {
+    public Quota currentQuota() {
         try {
-            OptionalDouble quota = EtcdMetrics.read(
-                            http, sourcesSupplier.get().metricsUrls(), time.nanos(), this::isServing)
+            return EtcdMetrics.read(http, sourcesSupplier.get().metricsUrls(), time.nanos(), this::isServing)
                     .quota();
-            return quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : OptionalLong.empty();
         } catch (IOException e) {
-            return OptionalLong.empty();
+            return Quota.UNKNOWN;
         }
     }
 
@@ -367,7 +361,7 @@ public final class NodeMonitor implements AutoCloseable {
     void measure() {
         Sources sources = sourcesSupplier.get();
         Optional<String> failure = Optional.empty();
-        OptionalDouble quota = OptionalDouble.empty();
+        Quota quota = Quota.UNKNOWN;
         try {
             EtcdMetrics sample = EtcdMetrics.read(http, sources.metricsUrls(), time.nanos(), this::isServing);
             metrics.removeIf(previous -> !sample.isSameProcess(previous)
@@ -378,16 +372,11 @@ public final class NodeMonitor implements AutoCloseable {
         } catch (IOException e) {
             failure = Optional.of("cannot read etcd's metrics: " + e.getMessage());
         }
-        latest = measureHost(
-                sources,
-                failure,
-                quota.isPresent() ? OptionalLong.of((long) quota.getAsDouble()) : sources.quota(),
-                time.nanos());
+        latest = measureHost(sources, failure, quota.orElse(sources.quota()), time.nanos());
     }
 
     /** Adds the disks, the certificates and the process to the last scrape. */
-    private NodeMeasurements measureHost(
-            Sources sources, Optional<String> failure, OptionalLong quota, long scrapeNanos) {
+    private NodeMeasurements measureHost(Sources sources, Optional<String> failure, Quota quota, long scrapeNanos) {
         return new NodeMeasurements(
                 failure.isPresent() ? List.of() : List.copyOf(metrics),
                 failure,

@@ -5,6 +5,7 @@ import static java.util.Comparator.comparingDouble;
 
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
@@ -34,7 +35,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -66,7 +66,7 @@ public record Thresholds(
     /** The least free space with which etcd will not soon fail: two WAL segments, which it preallocates. */
     private static final long MIN_FREE_BYTES = 128L << 20;
 
-    /** The usage of the quota, or of the open file limit, at which the check becomes critical. */
+    /** The usage of the open file limit at which the check becomes critical. */
     private static final double CRITICAL_PERCENT = 95;
 
     /** The database size below which fragmentation is harmless (upstream alert etcdDatabaseHighFragmentationRatio). */
@@ -190,29 +190,29 @@ public record Thresholds(
     private CheckView quotaUsage() throws NoResultException {
         // The quota is fixed while etcd runs, so an old measurement is still valid.
         NodeMeasurements node = latest.orElseThrow(Thresholds::noMeasurementException);
-        OptionalLong quota = node.quota();
-        if (quota.isEmpty()) {
+        Quota quota = node.quota();
+        if (!quota.isKnown()) {
             throw new NoResultException("the quota is not in etcd's metrics or configuration"
                     + node.etcdMetricsFailure()
                             .map(reason -> " (" + reason + ")")
                             .orElse(""));
         }
-        if (quota.getAsLong() <= 0) {
+        if (quota.limit().isEmpty()) {
             return ok(Check.QUOTA_USAGE, "This member has no quota.");
         }
         long size = cluster.localId()
                 .flatMap(cluster::status)
                 .map(MemberStatus::dbSize)
                 .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
-        double usedPercent = 100.0 * size / quota.getAsLong();
+        double usedPercent = quota.percentOf(size);
         Optional<Duration> timeLeft = timeUntilQuota(node);
         boolean warning = Check.QUOTA_USAGE.isViolated(usedPercent, threshold(Check.QUOTA_USAGE))
                 || timeLeft.filter(time -> time.compareTo(MIN_TIME_UNTIL_QUOTA) < 0)
                         .isPresent();
         return view(
                 Check.QUOTA_USAGE,
-                state(warning, usedPercent >= CRITICAL_PERCENT),
-                "Database size is " + FileSize.format(size) + " of a " + FileSize.format(quota.getAsLong()) + " quota ("
+                state(warning, quota.isCriticalAt(size)),
+                "Database size is " + FileSize.format(size) + " of a " + quota.describe() + " quota ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
                         + ")." + describeEstimate(timeLeft),
                 usedPercent,
@@ -220,7 +220,7 @@ public record Thresholds(
     }
 
     private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
-        long quota = node.quota().orElse(0);
+        long quota = node.quota().limit().orElse(0);
         return node.history().timeUntil(quota).filter(time -> quota > 0 && time.compareTo(MAX_TIME_UNTIL_QUOTA) < 0);
     }
 

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
@@ -64,12 +65,15 @@ public final class ClearAlarmOperation extends Operation {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(300);
 
+    /** How much of a file may be in use for its defragmentation to be worth a pause of the member. */
+    private static final int MAX_PERCENT_IN_USE = 90;
+
     private static final Step RETRY = Steps.CLEAR_ALARM.withPurpose("To try again");
 
     private final StorageLimits storage;
 
     /** The quota of the local member, read at the start of the operation. Assumed to be the same on all members. */
-    private OptionalLong quota = OptionalLong.empty();
+    private Quota quota = Quota.UNKNOWN;
 
     /** The revision up to which this operation has compacted the history, if it has. */
     private OptionalLong compactedRevision = OptionalLong.empty();
@@ -87,13 +91,12 @@ public final class ClearAlarmOperation extends Operation {
         try {
             run.enterPhase(Phase.CHECK, "running the safety checks");
             ClusterView initialCluster = requireGates();
-            OptionalLong configuredQuota = storage.quota().get();
-            quota = configuredQuota.orElse(0) < 0 ? OptionalLong.of(Long.MAX_VALUE) : configuredQuota;
+            quota = storage.quota().get();
             reportPlan(initialCluster);
             compactIfNeeded(initialCluster);
             int defragmentedCount = defragmentAll();
             if (!diskSpaceFailures.isEmpty()) {
-                Step raiseQuota = new SpacePlanner(initialCluster, configuredQuota)
+                Step raiseQuota = new SpacePlanner(initialCluster, quota)
                         .raiseQuota(localEtcd.spelling().supervisor());
                 Notice notice = notClearedNotice(
                                 "Some members may not have enough disk space to defragment.", defragmentedCount)
@@ -113,7 +116,9 @@ public final class ClearAlarmOperation extends Operation {
     public OperationResult dryRun() {
         enterDryRun();
         try {
-            reportPlan(requireGates());
+            ClusterView cluster = requireGates();
+            quota = storage.quota().get();
+            reportPlan(cluster);
             return dryRunResult(List.of());
         } catch (OperationAbortedException e) {
             OperationResult result = e.toResult(run.request().kind());
@@ -219,8 +224,7 @@ public final class ClearAlarmOperation extends Operation {
                 .map(observation -> observation.member().label())
                 .collect(Collectors.joining(", then "));
         if (run.request().dryRun()) {
-            run.reportProgress("alarms: " + alarms + "; quota: "
-                    + describeQuota(storage.quota().get()));
+            run.reportProgress("alarms: " + alarms + "; quota: " + quota.describe());
             run.reportProgress("database files: " + sizes);
             run.reportProgress(
                     !needsCompaction(cluster)
@@ -243,13 +247,6 @@ public final class ClearAlarmOperation extends Operation {
                         .toList())
                 .forEach(gate -> run.reportProgress(
                         "one member will be skipped unless compaction frees enough space: " + gate.evidence()));
-    }
-
-    private static String describeQuota(OptionalLong quota) {
-        if (quota.isEmpty()) {
-            return "unknown";
-        }
-        return quota.getAsLong() < 0 ? "disabled" : FileSize.format(quota.getAsLong());
     }
 
     private GateView checkDiskSpace(MemberObservation member, ClusterView cluster) {
@@ -279,8 +276,7 @@ public final class ClearAlarmOperation extends Operation {
 
     /** Returns whether the history has to go. It stays if the pages in use are far below the quota, as after raising it. */
     private boolean needsCompaction(ClusterView cluster) {
-        return run.request().keepRevisions() != null
-                || !new SpacePlanner(cluster, storage.quota().get()).hasLittleInUse();
+        return run.request().keepRevisions() != null || !new SpacePlanner(cluster, quota).hasLittleInUse();
     }
 
     private void compactIfNeeded(ClusterView cluster) throws OperationAbortedException, InterruptedException {
@@ -390,10 +386,10 @@ public final class ClearAlarmOperation extends Operation {
      */
     private boolean skipIfNeeded(MemberObservation member, GateView diskSpace) {
         MemberStatus status = member.status().orElseThrow();
-        boolean hasFreePages = hasHeadroom(status.dbSizeInUse(), status.dbSize());
+        boolean hasFreePages = 100.0 * status.dbSizeInUse() / status.dbSize() <= MAX_PERCENT_IN_USE;
         boolean fitsQuota = fitsQuota(status);
         boolean unnecessary =
-                diskSpace.passed() ? fitsQuota && !hasFreePages : fitsQuota || (quota.isEmpty() && !hasFreePages);
+                diskSpace.passed() ? fitsQuota && !hasFreePages : fitsQuota || (!quota.isKnown() && !hasFreePages);
         if (unnecessary) {
             run.reportProgress("skipped: " + member.member().label() + " does not need defragmentation");
         } else if (!diskSpace.passed()) {
@@ -404,11 +400,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     private boolean fitsQuota(MemberStatus status) {
-        return quota.isPresent() && hasHeadroom(status.dbSize(), quota.getAsLong());
-    }
-
-    private static boolean hasHeadroom(long size, long limit) {
-        return 100.0 * size / limit <= SpacePlanner.MAX_PERCENT_AFTER_ALARM;
+        return quota.isKnown() && !quota.lacksRoomAt(status.dbSize());
     }
 
     /**
@@ -465,15 +457,15 @@ public final class ClearAlarmOperation extends Operation {
     /** Fails if too little space was freed, so that the remaining members are not made unavailable needlessly. */
     private void requireHeadroom(String label, long sizeBefore, long sizeAfter, int defragmentedCount)
             throws OperationAbortedException {
-        long limit = quota.orElse(sizeBefore);
-        if (!hasHeadroom(sizeAfter, limit)) {
+        // The file that has raised the alarm is about as large as an unknown quota.
+        Quota limit = quota.orElse(new Quota(sizeBefore));
+        if (limit.lacksRoomAt(sizeAfter)) {
             Notice notice = notClearedNotice(
-                            label + " still uses " + FileSize.format(sizeAfter) + " of " + FileSize.format(limit)
+                            label + " still uses " + FileSize.format(sizeAfter) + " of " + limit.describe()
                                     + " after defragmentation.",
                             defragmentedCount)
                     .withNext(spell(Thresholds.SHOW_SPACE));
-            List<Step> steps = new SpacePlanner(
-                            collect().cluster(), storage.quota().get())
+            List<Step> steps = new SpacePlanner(collect().cluster(), quota)
                     .makeRoom(
                             localEtcd.etcdctlForAnyVoter(), localEtcd.spelling().supervisor());
             throw OperationAbortedException.incomplete(

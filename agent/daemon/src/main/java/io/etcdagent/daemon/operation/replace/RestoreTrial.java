@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.replace;
 
-import io.etcdagent.daemon.decision.gates.RestoreGates;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.operation.OperationRun;
 import java.io.IOException;
@@ -11,12 +10,6 @@ final class RestoreTrial {
 
     /** How long the trial may take: enough for etcd to load and compact 8 GiB, the largest recommended database. */
     private static final Duration TIMEOUT = Duration.ofMinutes(15);
-
-    /**
-     * The default of etcd's {@code --max-request-bytes}. etcd raises NOSPACE on a write that would exceed the quota, so
-     * a full database can be this much smaller than the quota.
-     */
-    private static final long MAX_REQUEST_BYTES = 1536 << 10;
 
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(30);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(100);
@@ -38,7 +31,7 @@ final class RestoreTrial {
      */
     void run() throws IOException, InterruptedException {
         long usedBytes = restoredData.stagedInfo().usedBytes();
-        boolean tooLarge = !RestoreGates.fitsQuota(usedBytes + MAX_REQUEST_BYTES, stagingEtcd.unitQuota());
+        boolean tooLarge = stagingEtcd.unitQuota().mayBeReachedBy(usedBytes);
         run.reportProgress("testing the restored data with this host's etcd");
         try (StagingEtcd.Instance etcd =
                 stagingEtcd.startIsolated(restoredData.data(), restoredData.initialCluster())) {

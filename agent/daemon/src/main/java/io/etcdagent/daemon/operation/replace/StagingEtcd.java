@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation.replace;
 import io.etcdagent.daemon.decision.gates.RecoverGates.JoinSupport;
 import io.etcdagent.daemon.decision.preflight.HostPreflight.NextStartReader;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdOutput;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -24,7 +25,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.TreeMap;
 import java.util.concurrent.TimeUnit;
 
@@ -181,14 +181,14 @@ public final class StagingEtcd {
         }
     }
 
-    /** Returns the quota of the unit's next start, or empty if it is disabled or unknown. */
-    OptionalLong unitQuota() {
+    /** Returns the quota of the unit's next start. */
+    Quota unitQuota() {
         try {
             NextStart nextStart = reader.read();
-            return nextStart.isComplete() ? LocalMember.quotaBytes(nextStart.settings()) : OptionalLong.empty();
+            return nextStart.isComplete() ? LocalMember.quota(nextStart.settings()) : Quota.UNKNOWN;
         } catch (UnitException ignored) {
             // The gate of the unit's state reports the error.
-            return OptionalLong.empty();
+            return Quota.UNKNOWN;
         }
     }
 

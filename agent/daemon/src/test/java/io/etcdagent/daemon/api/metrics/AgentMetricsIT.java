@@ -9,6 +9,7 @@ import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
@@ -38,7 +39,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -155,7 +155,7 @@ class AgentMetricsIT {
                 new NodeMeasurements(
                         List.of(),
                         Optional.empty(),
-                        OptionalLong.empty(),
+                        Quota.UNKNOWN,
                         false,
                         DatabaseHistory.EMPTY,
                         List.of(),
@@ -255,7 +255,7 @@ class AgentMetricsIT {
         return new NodeMeasurements(
                 List.of(),
                 Optional.empty(),
-                OptionalLong.of(quota),
+                new Quota(quota),
                 false,
                 DatabaseHistory.EMPTY,
                 List.of(

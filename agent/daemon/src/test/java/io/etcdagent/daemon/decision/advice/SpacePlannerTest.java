@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
@@ -18,7 +19,6 @@ import java.net.URI;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -26,7 +26,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class SpacePlannerTest {
 
     private static final long MIB = 1L << 20;
-    private static final OptionalLong QUOTA = OptionalLong.of(1000 * MIB);
+    private static final Quota QUOTA = new Quota(1000 * MIB);
     private static final Etcdctl ETCDCTL = EtcdctlCommand.of(List.of(), Optional.empty());
 
     private static final String COMPACT = "etcdctl --command-timeout 1h compact --physical 167";
@@ -171,7 +171,7 @@ class SpacePlannerTest {
     @Test
     void plan_noQuota_reclaimsOnlyMostOfLargeFile() {
         Database wasteful = Database.of(3, 50, 800, 0);
-        SpacePlanner planner = new SpacePlanner(wasteful.cluster().cluster(), OptionalLong.of(-1));
+        SpacePlanner planner = new SpacePlanner(wasteful.cluster().cluster(), new Quota(-1));
 
         assertEquals(
                 List.of(COMPACT, DEFRAGMENT_ALL),

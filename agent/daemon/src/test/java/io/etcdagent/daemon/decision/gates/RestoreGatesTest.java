@@ -8,12 +8,12 @@ import io.etcdagent.daemon.decision.gates.RestoreGates.HostProfile;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.testing.GateNames;
 import io.etcdagent.protocol.SourceContents;
 import io.etcdagent.protocol.SourceContents.UserDigest;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.Set;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -37,7 +37,7 @@ class RestoreGatesTest {
             String name, String password, boolean root, boolean usesPassword, boolean joins, String expected) {
         AgentUser user =
                 new AgentUser("agent", "agent", usesPassword, Optional.of(new UserDigest("agent", "same", true)));
-        HostProfile host = new HostProfile(Optional.empty(), OptionalLong.empty(), Optional.of(user));
+        HostProfile host = new HostProfile(Optional.empty(), Quota.UNKNOWN, Optional.of(user));
         List<UserDigest> users = List.of(new UserDigest(name, password, root));
 
         assertEquals(expected, failed(new SourceContents(1, false, null, true, users), host, joins));
@@ -53,7 +53,7 @@ class RestoreGatesTest {
         "3.7.0, 1, false, upgrade-path"
     })
     void checkFit_versionAndQuota_mustSuitData(String version, long mebibytes, boolean mayShrink, String expected) {
-        HostProfile host = new HostProfile(EtcdVersion.parse(version), OptionalLong.of(8 << 20), Optional.empty());
+        HostProfile host = new HostProfile(EtcdVersion.parse(version), new Quota(8 << 20), Optional.empty());
 
         assertEquals(
                 expected,

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import java.io.IOException;
@@ -18,7 +19,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -78,7 +78,7 @@ class LocalMemberTest {
         assertEquals(
                 Path.of("/srv/default.etcd"), member.settings().dataDirectory().value());
         assertEquals(Optional.empty(), member.ca());
-        assertEquals(OptionalLong.of(2L << 30), member.quotaBytes());
+        assertEquals(new Quota(2L << 30), member.quota());
     }
 
     @ParameterizedTest
@@ -121,11 +121,11 @@ class LocalMemberTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"0, 2147483648", "8589934592, 8589934592", "-1, -1", "8G, -1"})
-    void quotaBytes_followsEtcdSemantics(String value, long bytesOrNone) {
+    @CsvSource({"0, 2147483648", "8589934592, 8589934592", "-1, -1", "8G, 0"})
+    void quota_followsEtcdSemantics(String value, long bytes) {
         set("ETCD_QUOTA_BACKEND_BYTES=" + value);
 
-        assertEquals(bytesOrNone, member().quotaBytes().orElse(-1));
+        assertEquals(new Quota(bytes), member().quota());
     }
 
     @Test

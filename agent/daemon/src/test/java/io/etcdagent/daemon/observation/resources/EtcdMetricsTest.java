@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.systemd.LineTail;
@@ -52,7 +53,7 @@ class EtcdMetricsTest {
                         5,
                         new Histogram(List.of(new Bucket(0.001, 3), new Bucket(0.002, 5)), 6, 0.01482138),
                         new Histogram(List.of(new Bucket(0.001, 1_500_000)), 1_500_000, 0.00005),
-                        OptionalDouble.of(2_147_483_648.0),
+                        new Quota(2L << 30),
                         OptionalDouble.of(1234),
                         false,
                         new EtcdMetrics.Load(7, 0, 0, Map.of(), Map.of())),

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.observation.resources;
 
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.observation.resources.DatabaseHistory.Sample;
@@ -14,7 +15,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.function.LongUnaryOperator;
 
 /** Builds the measurements of a node in a healthy three-member cluster. */
@@ -27,7 +27,7 @@ final class NodeFixture {
     private final ClusterFixture cluster = ClusterFixture.of(3);
     private final List<DiskSpace> disks = new ArrayList<>();
     private final List<CertificateFile> certificates = new ArrayList<>();
-    private OptionalLong quota = OptionalLong.of(2048 * MIB);
+    private Quota quota = new Quota(2048 * MIB);
     private ProcessStats process = new ProcessStats(100, 1024);
     private Optional<String> failure = Optional.empty();
     private Duration age = Duration.ofSeconds(10);
@@ -102,12 +102,12 @@ final class NodeFixture {
 
     NodeFixture withoutMetrics() {
         failure = Optional.of("timed out");
-        quota = OptionalLong.empty();
+        quota = Quota.UNKNOWN;
         return this;
     }
 
     NodeFixture quota(long bytes) {
-        quota = OptionalLong.of(bytes);
+        quota = new Quota(bytes);
         return this;
     }
 

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
@@ -31,7 +32,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.function.LongSupplier;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -43,7 +43,7 @@ class NodeMonitorIT {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(10);
     private static final URI UNREACHABLE_URL = URI.create("http://127.0.0.1:1");
-    private static final OptionalLong NO_QUOTA = OptionalLong.empty();
+    private static final Quota NO_QUOTA = Quota.UNKNOWN;
     private static final int WRITES = 50;
 
     @TempDir
@@ -56,7 +56,7 @@ class NodeMonitorIT {
             URI endpoint = cluster.member(0).clientUrl();
             EtcdConnection etcd = connections.get(endpoint);
             NodeMonitor monitor = monitor(
-                    new Sources(List.of(UNREACHABLE_URL, endpoint), OptionalLong.of(1), false, List.of(), List.of()),
+                    new Sources(List.of(UNREACHABLE_URL, endpoint), new Quota(1), false, List.of(), List.of()),
                     () -> 0);
 
             monitor.measure();
@@ -75,7 +75,7 @@ class NodeMonitorIT {
             assertTrue(fsyncs.count() >= WRITES, fsyncs::toString);
             assertTrue(fsyncs.sum() > 0, fsyncs::toString);
             assertFalse(latest.backendCommit().buckets().isEmpty());
-            assertEquals(OptionalLong.of(2L << 30), measurements.quota(), "the metric overrides the configured quota");
+            assertEquals(new Quota(2L << 30), measurements.quota(), "the metric overrides the configured quota");
         }
     }
 
@@ -100,7 +100,7 @@ class NodeMonitorIT {
 
             assertEquals(Optional.empty(), measurements.etcdMetricsFailure());
             EtcdMetrics metrics = measurements.etcdMetrics().get(0);
-            assertTrue(metrics.quota().isPresent());
+            assertTrue(metrics.quota().isKnown());
             assertFalse(metrics.walFsync().buckets().isEmpty());
             assertFalse(metrics.backendCommit().buckets().isEmpty());
         }
@@ -142,12 +142,12 @@ class NodeMonitorIT {
         URI secondUrl = URI.create("http://127.0.0.1:2");
 
         NodeMeasurements measurements = measureOnce(
-                new Sources(List.of(UNREACHABLE_URL, secondUrl), OptionalLong.of(7), false, List.of(), List.of()));
+                new Sources(List.of(UNREACHABLE_URL, secondUrl), new Quota(7), false, List.of(), List.of()));
 
         String failure = measurements.etcdMetricsFailure().orElseThrow();
         assertTrue(failure.contains("http://127.0.0.1:1/metrics: Connection refused"), failure);
         assertTrue(failure.contains("http://127.0.0.1:2/metrics: Connection refused"), failure);
-        assertEquals(OptionalLong.of(7), measurements.quota());
+        assertEquals(new Quota(7), measurements.quota());
     }
 
     @Test

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.observation.resources;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.RequestFailure;
 import io.etcdagent.daemon.observation.cluster.Symptom;
@@ -46,7 +47,7 @@ class VitalsTest {
                 seconds * SECOND,
                 syncs,
                 new Histogram(List.of(), 0, 0),
-                OptionalDouble.empty(),
+                Quota.UNKNOWN,
                 OptionalDouble.empty(),
                 false,
                 new EtcdMetrics.Load(

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.RestartLock;
 import io.etcdagent.daemon.etcd.grpc.Credentials;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.Network;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
@@ -180,7 +181,7 @@ public final class TestEngine {
         RestoredData restoredData = new RestoredData(
                 Optional.empty(), Path.of("/nonexistent"), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
         StorageLimits storage = new StorageLimits(
-                OptionalLong::empty,
+                () -> Quota.UNKNOWN,
                 () -> OptionalLong.of(Long.MAX_VALUE),
                 member -> OptionalLong.empty(),
                 endpoint -> Optional.of(false));
