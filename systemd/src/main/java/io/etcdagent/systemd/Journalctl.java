@@ -107,8 +107,7 @@ public final class Journalctl {
         try {
             Command.Result result =
                     new Command(argv, timeout).run(output, maxBytes).orElse(null);
-            // With --show-cursor, journalctl 252 fails without a message if there is no entry.
-            if (result != null && !result.succeeded() && !result.equals(new Command.Result(1, "", ""))) {
+            if (result != null && !result.succeeded()) {
                 throw new IOException("access requires root or the systemd-journal group (exit " + result.exitStatus()
                         + ": " + result.firstErrorLine() + ")");
             }

@@ -25,7 +25,6 @@ import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
-import java.util.OptionalLong;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
@@ -59,11 +58,6 @@ public final class SpacePlanner {
     public SpacePlanner(ClusterView cluster, Quota quota) {
         this.cluster = cluster;
         this.quota = quota;
-    }
-
-    /** Creates a planner for a limit in bytes, which is empty if it is unknown. */
-    public SpacePlanner(ClusterView cluster, OptionalLong quotaBytes) {
-        this(cluster, new Quota(quotaBytes.orElse(0)));
     }
 
     /**

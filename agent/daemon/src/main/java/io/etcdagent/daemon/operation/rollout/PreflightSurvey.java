@@ -40,7 +40,7 @@ import org.slf4j.LoggerFactory;
  * Has every agent run its preflight now, so that a rollout is not started only to pause halfway. The warnings in the
  * registrations cannot tell that, because they may be minutes old.
  *
- * <p> A request has no parameters, so concurrent callers can share
+ * <p>A request has no parameters, so concurrent callers can share
  * the answers. An answer has only types and the names of settings, and cannot permit a stop: each member checks its
  * gates again in its turn.
  */

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
@@ -44,7 +45,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Collectors;
@@ -426,7 +426,7 @@ public final class RolloutPlanner {
                 && failed.get(0).retryWith() != null;
         List<NextStep> steps = spelling.spell(
                 kind == RolloutKind.DEFRAGMENT
-                        ? new SpacePlanner(cluster, OptionalLong.empty()).defragment(voter -> true)
+                        ? new SpacePlanner(cluster, Quota.UNKNOWN).defragment(voter -> true)
                         : List.of(Step.here(
                                 "To restart this member alone, which pauses the cluster",
                                 new Operate(OperationRequest.of(OperationKind.RESTART)

@@ -103,7 +103,7 @@ final class RolloutWorker {
         findOperation().ifPresent(events -> cancel(events.view(), "the rollout cannot be read"));
     }
 
-    /** Performs the next action, if one is due. The rollout must have just been read . */
+    /** Performs the next action, if one is due. The rollout must have just been read. */
     void advance(Rollout rollout, MemberId member, Optional<MemberId> leader) throws CoordinationException {
         if (!rollout.isRunning()) {
             stallDetector.reset();

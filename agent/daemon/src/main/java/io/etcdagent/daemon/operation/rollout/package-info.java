@@ -1,5 +1,5 @@
 /**
- * Rollouts restart, upgrade or defragment the members of a cluster one at a time. They are stored in etcd and run by
+ * Rollouts restart or defragment the members of a cluster one at a time. They are stored in etcd and run by
  * the agents: {@code Rollout} determines the next member, and {@code RolloutWorker} runs that member's step.
  */
 @NullMarked
