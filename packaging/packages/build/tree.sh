@@ -70,9 +70,9 @@ install_file() {
 
 install_units() {
     local unit
-    for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer etcd-agent-hook@.service \
+    for unit in etcd-agent.service etcd-agent-rescue.service etcd-agent-rescue.timer \
         etcd-agent-backup@.service etcd-agent-backup@rehearsal.service etcd-agent-guard.service etcd-agent-guard.target \
-        etcd-agent-helper.socket etcd-agent-helper@.service; do
+        etcd-agent-helper.socket etcd-agent-helper@.service etcd-agent-defragment.service etcd-agent-defragment.timer; do
         install_file 0644 "$units/$unit" "/usr/lib/systemd/system/$unit"
     done
     install_file 0644 "$units/etcd-agent.sysusers" /usr/lib/sysusers.d/etcd-agent.conf
@@ -82,9 +82,7 @@ install_units() {
     install_file 0755 "$units/etcd-agent-guard" /usr/libexec/etcd-agent/etcd-agent-guard
     install_file 0755 "$units/etcd-agent-helper" /usr/libexec/etcd-agent/etcd-agent-helper
     install_file 0755 "$units/etcd-agent-check-hook" /usr/libexec/etcd-agent/etcd-agent-check-hook
-    install_file 0755 "$units/etcd-agent-hook-version" /usr/libexec/etcd-agent/etcd-agent-hook-version
     install_file 0644 "$sources/default/etcd-agent" /etc/default/etcd-agent
-    install_file 0644 "$sources/hooks.d/README" /etc/etcd-agent/hooks.d/README
     install_file 0644 "$sources/backup.d/README" /etc/etcd-agent/backup.d/README
     install_file 0755 "$sources/backup.d/rehearsal" /etc/etcd-agent/backup.d/rehearsal
 }
@@ -95,9 +93,7 @@ install_docs() {
     for document in "${documents[@]}"; do
         print_document "$document" >"$tree/usr/share/doc/etcd-agent/$(installed_name "$document")"
     done
-    install_file 0644 "$sources/hooks.d/reboot" /usr/share/doc/etcd-agent/examples/reboot
-    install_file 0644 "$sources/hooks.d/install-etcd-archive" /usr/share/doc/etcd-agent/examples/install-etcd-archive
-    install_file 0644 "$sources/hooks.d/install-etcd-package" /usr/share/doc/etcd-agent/examples/install-etcd-package
+    install_file 0755 "$sources/examples/install-etcd-archive" /usr/share/doc/etcd-agent/examples/install-etcd-archive
     install_file 0644 "$sources/backup.d/rclone" /usr/share/doc/etcd-agent/examples/rclone
     install_file 0755 "$sources/examples/roll-two-clusters.py" /usr/share/doc/etcd-agent/examples/roll-two-clusters.py
     install_file 0644 "$sources/examples/RestartIfHealthy.java" /usr/share/doc/etcd-agent/examples/RestartIfHealthy.java

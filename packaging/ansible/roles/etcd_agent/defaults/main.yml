@@ -12,12 +12,10 @@ etcd_agent_settings: {}
 # at a time.
 etcd_agent_guard: false
 
-# The secret that authenticates rollouts with a hook or a reboot. It must be the same on all hosts and have at least 32
-# characters. Create one with 'openssl rand -base64 32', and keep it in Ansible Vault.
-etcd_agent_cluster_key: ""
+# Whether to enable etcd-agent-defragment.timer, which defragments the members that have much to gain, once a week.
+etcd_agent_defragment_timer: false
 
-# The paths of restart hooks and backup hooks on the control node. Each is installed under its file name.
-etcd_agent_restart_hooks: []
+# The paths of backup hooks on the control node. Each is installed under its file name.
 etcd_agent_backup_hooks: []
 
 # The paths of certificates and keys on the control node. Each is installed under its file name in /etc/etcd-agent/tls,

@@ -6,24 +6,14 @@
     mode: "0644"
   notify: Restart etcd-agent
 
-# The agent reloads the key, the hooks and the TLS files without a restart.
-- name: Install the cluster key
+# The agent reloads the hooks and the TLS files without a restart. A hook may contain a password.
+- name: Install the backup hooks
   ansible.builtin.copy:
-    content: "{{ etcd_agent_cluster_key | trim }}\n"
-    dest: /etc/etcd-agent/cluster.key
-    owner: "{{ etcd_agent_user }}"
-    mode: "0600"
-  when: etcd_agent_cluster_key | length > 0
-  diff: false
-
-# A hook may contain a password.
-- name: Install the hooks
-  ansible.builtin.copy:
-    src: "{{ item.0 }}"
-    dest: /etc/etcd-agent/{{ item.1 }}/{{ item.0 | basename }}
+    src: "{{ item }}"
+    dest: /etc/etcd-agent/backup.d/{{ item | basename }}
     owner: root
     mode: "0700"
-  loop: "{{ etcd_agent_restart_hooks | product(['hooks.d']) | list + etcd_agent_backup_hooks | product(['backup.d']) | list }}"
+  loop: "{{ etcd_agent_backup_hooks }}"
   diff: false
 
 - name: Create the directory for the TLS files

@@ -53,3 +53,10 @@
     state: "{{ 'started' if etcd_agent_guard | bool else 'stopped' }}"
     enabled: "{{ etcd_agent_guard | bool }}"
   when: etcd_agent_program.stat.exists
+
+- name: Enable or disable the weekly defragmentation
+  ansible.builtin.systemd:
+    name: etcd-agent-defragment.timer
+    state: "{{ 'started' if etcd_agent_defragment_timer | bool else 'stopped' }}"
+    enabled: "{{ etcd_agent_defragment_timer | bool }}"
+  when: etcd_agent_program.stat.exists

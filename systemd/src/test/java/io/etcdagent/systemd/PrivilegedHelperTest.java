@@ -66,7 +66,7 @@ class PrivilegedHelperTest {
         "start etcd.service, start --no-block -- etcd.service",
         "stop etcd.service, stop --no-block --job-mode=ignore-requirements -- etcd.service",
         "stop etcd-agent-rescue.timer, stop --no-block -- etcd-agent-rescue.timer",
-        "reset-failed etcd-agent-hook@up.grade-1.service, reset-failed -- etcd-agent-hook@up.grade-1.service",
+        "reset-failed etcd-agent-backup@off.site-1.service, reset-failed -- etcd-agent-backup@off.site-1.service",
         "start etcd-agent-backup@rehearsal.service, start --no-block -- etcd-agent-backup@rehearsal.service",
         "restart etcd-agent-rescue.timer, restart -- etcd-agent-rescue.timer",
         "check etcd.service, ''"
@@ -92,15 +92,17 @@ class PrivilegedHelperTest {
                 "restart etcd.service",
                 "mask etcd.service",
                 "start etcd-agent-rescue.service",
-                "start etcd-agent-hook@.service",
-                "start etcd-agent-hook@..service",
-                "start etcd-agent-hook@a*.service",
-                "start etcd-agent-hook@a/../b.service",
-                "start etcd-agent-hook@a\\x2fb.service",
-                "start etcd-agent-hook@a@b.service",
-                "start etcd-agent-hook@a.service ssh.service",
-                "start etcd-agent-hook@a$(id).service",
-                "start etcd-agent-hook@a.timer"
+                "start etcd-agent-defragment.service",
+                "start etcd-agent-hook@reboot.service",
+                "start etcd-agent-backup@.service",
+                "start etcd-agent-backup@..service",
+                "start etcd-agent-backup@a*.service",
+                "start etcd-agent-backup@a/../b.service",
+                "start etcd-agent-backup@a\\x2fb.service",
+                "start etcd-agent-backup@a@b.service",
+                "start etcd-agent-backup@a.service ssh.service",
+                "start etcd-agent-backup@a$(id).service",
+                "start etcd-agent-backup@a.timer"
             })
     void helper_otherRequest_isRefused(String request) throws IOException {
         String output = send(startHelper(), request);

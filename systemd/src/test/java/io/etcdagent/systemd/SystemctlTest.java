@@ -136,7 +136,7 @@ class SystemctlTest {
     @ValueSource(
             strings = {
                 "etcd.service",
-                "etcd-agent-hook@upgrade.service",
+                "etcd-agent-backup@rsync.service",
                 "etcd-agent-rescue.timer",
                 "etcd@a\\x2db.service"
             })
