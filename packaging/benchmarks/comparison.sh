@@ -14,7 +14,7 @@ usage: bash packaging/benchmarks/comparison.sh [--rounds N] [--mib N] [--package
 
 Starts three hosts with a real systemd and etcd over TLS, and an operator's host. While a client writes, runs:
   rolling restart   a shell loop, an Ansible play, and etcd-agentctl rolling-restart with and without --settle 0s
-  patch day         an Ansible play, and etcd-agentctl restart --reboot
+  patch day         an Ansible play, and etcd-agentctl rolling-restart --reboot
   backup            etcdctl snapshot save, and etcd-agentctl backup now
 Prints a table of the duration, the elections, the failed writes and the longest write stall, and draws a chart.
 README.md, beside this script, defines them. Requires root on Debian, and takes about three minutes per round.
@@ -54,7 +54,7 @@ python=/usr/bin/python3
 variant_restart_play() { run_play rolling-restart.yml; }
 variant_default_rollout() { ctl host1 rolling-restart -y --reason 'benchmark'; }
 variant_patch_play() { run_play patch-day.yml -e "patch_command='$patch_command'"; }
-variant_patch() { on_admin sh -c "etcd-agentctl --host ssh://ops@host1,ssh://ops@host2,ssh://ops@host3 restart --reboot -y -- $patch_command"; }
+variant_patch() { on_admin sh -c "etcd-agentctl --host ssh://ops@host1,ssh://ops@host2,ssh://ops@host3 rolling-restart --reboot -y -- $patch_command"; }
 variant_idle() { sleep 10; }
 
 run_play() { on_admin env --chdir=/root/comparison ansible-playbook -i inventory.yml "$@"; }

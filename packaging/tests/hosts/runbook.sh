@@ -80,6 +80,25 @@ scenario_runbook_patch_day() {
     assert for_each_host disable_guard_unit
 }
 
+# The timer is rarely due, so the scenario starts its service, on all hosts at once.
+scenario_runbook_unattended_reboot() {
+    local name old_boot_ids
+    expected_down=("${cluster_hosts[@]}")
+    old_boot_ids=$(boot_ids)
+    assert run_runbook 'Enable the guard' || return 1
+    assert run_runbook 'Reboot unattended' || return 1
+    assert await_idle_cluster || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert on_host "$name" touch /run/reboot-required || return 1
+        assert on_host "$name" systemctl start --no-block reboot-if-required.service || return 1
+    done
+    assert for_each_host complete_reboot || return 1
+    assert await_idle_cluster || return 1
+    assert boot_ids_changed "$old_boot_ids" || return 1
+    assert for_each_host disable_active_timer reboot-if-required.timer || return 1
+    assert for_each_host disable_guard_unit
+}
+
 scenario_runbook_whole_cluster() {
     assert create_admin_host && assert install_ctl_on_admin && assert make_leader host1 && assert destroy_disks host2 host3 &&
         assert await 30 has_no_leader host1 && assert run_runbook 'Rebuild with one command' && assert restore_cluster_state &&
@@ -92,7 +111,9 @@ scenario_runbook_controller() {
     assert create_admin_host && assert install_ctl_on_admin || return 1
     assert run_runbook 'Set up a controller' && assert await_idle_cluster &&
         assert exits_with 0 on_admin etcd-agentctl --host host3 --cacert "$tls/ca.pem" --cert "$tls/controller.pem" \
-            --key "$tls/controller-key.pem" restart --dry-run
+            --key "$tls/controller-key.pem" restart --dry-run || return 1
+    expected_down=(host3)
+    assert run_runbook 'Work on a member from a controller'
 }
 
 # Also runs the dashboard's queries. The rollout moves the leadership, so their time range has several leaders.
@@ -125,7 +146,7 @@ scenario_runbook_database_full() {
         assert run_runbook 'Defragment, now or on a schedule' && assert await_idle_cluster && assert run_runbook 'Raise the quota'
 }
 
-# The guide's window is rarely open, so the scenario then moves it to the present.
+# The timer is rarely due, so the scenario starts its service, on all hosts at once.
 scenario_runbook_scheduled_defragmentation() {
     local revision
     assert run_runbook 'Schedule the defragmentation' || return 1
@@ -135,11 +156,13 @@ scenario_runbook_scheduled_defragmentation() {
     done
     revision=$(status_field host1 revision)
     assert etcdctl_with_long_timeout host1 compact --physical "$revision" >/dev/null || return 1
-    assert for_each_host set_defragment_window "$(date -u -d '-1 hour' +%H:%M)-$(date -u -d '+1 hour' +%H:%M) UTC" || return 1
-    assert await 240 history_mentions host1 'scheduled defragmentation' || return 1
-    assert await 120 has_small_database host1 || return 1
+    assert for_each_host await 60 has_small_database dbSizeInUse || return 1
+    assert for_each_host start_defragment_service || return 1
+    assert for_each_host has_small_database dbSize || return 1
+    assert exits_with 0 ctl host1 rollout status -o json || return 1
+    assert output_contains etcd-agent-defragment.timer || return 1
     assert await_idle_cluster || return 1
-    assert for_each_host set_defragment_window ''
+    assert for_each_host disable_active_timer etcd-agent-defragment.timer
 }
 
 scenario_runbook_certificates() {
@@ -217,11 +240,12 @@ check_unreadable_backup() {
 # The purge drops the settings of the earlier scenarios, so this runs right before the hosts are recreated.
 scenario_runbook_setup_and_uninstall() {
     local name
+    assert run_runbook 'Schedule the defragmentation' || return 1
     assert run_runbook 'Enable the guard' && assert await_idle_cluster && assert run_runbook 'Install' &&
         assert exits_with 0 ctl host1 backup now && assert await_idle_cluster && assert run_runbook 'Uninstall' || return 1
     for name in "${cluster_hosts[@]}"; do
         assert on_host "$name" systemctl is-active -q etcd &&
-            assert test -z "$(find "$(host_root "$name")/etc/systemd/system" -name 'etcd-agent-guard*')" || return 1
+            assert test -z "$(find "$(host_root "$name")/etc/systemd/system" -name 'etcd-agent-guard*' -o -name 'etcd-agent-defragment*')" || return 1
     done
     assert test -n "$(find "$(host_root host1)$backup_directory" -name 'etcd-*.db')" &&
         assert test -z "$(etcdctl_with_long_timeout host1 get --prefix --keys-only /etcd-agent/)" && assert for_each_host install_agent
@@ -337,12 +361,13 @@ history_mentions() { [[ $(ctl "$1" history) = *"$2"* ]] || { sleep 1; return 1; 
 
 disable_guard_unit() { on_host "$1" systemctl disable -q --now etcd-agent-guard; }
 
-# set_defragment_window WINDOW HOST: an empty window turns the schedule off.
-set_defragment_window() {
-    on_host "$2" sed -i "s/^\(ETCD_AGENT_DEFRAGMENT_WINDOW\)=.*/\1=\"$1\"/" /etc/default/etcd-agent && control_agent_unit restart "$2"
-}
+# disable_active_timer TIMER HOST: fails unless the timer was active.
+disable_active_timer() { on_host "$2" systemctl is-active -q "$1" && on_host "$2" systemctl disable -q --now "$1"; }
 
-has_small_database() { [ "$(status_field "$1" dbSize)" -lt $((50 << 20)) ] || { sleep 1; return 1; }; }
+start_defragment_service() { on_host "$1" systemctl start etcd-agent-defragment.service; }
+
+# has_small_database FIELD HOST
+has_small_database() { [ "$(status_field "$2" "$1")" -lt $((50 << 20)) ] || { sleep 1; return 1; }; }
 
 # control_agent_unit VERB HOST
 control_agent_unit() { on_host "$2" systemctl "$1" etcd-agent; }
