@@ -251,16 +251,39 @@ scenario_runbook_setup_and_uninstall() {
         assert test -z "$(etcdctl_with_long_timeout host1 get --prefix --keys-only /etcd-agent/)" && assert for_each_host install_agent
 }
 
-# Runs last, because etcd cannot be downgraded.
-scenario_runbook_upgrade() {
-    local name
-    assert recreate_hosts && collect_report && assert create_admin_host && assert provide_archives 3.6 || return 1
-    # The guide starts with only the downloaded archive.
-    for name in "${cluster_hosts[@]}"; do
-        assert on_host "$name" sh -c "mv /opt/etcd/* /root && rm $archive_hook /etc/etcd-agent/cluster.key" || return 1
-    done
+# The upgrades run last, because they change etcd's version.
+scenario_runbook_upgrade_packages() {
+    etcd_binaries=packaged
+    assert recreate_hosts || return 1
+    collect_report
+    assert create_operator || return 1
+    assert provide_packages 3.5.37 || return 1
     expected_down=("${cluster_hosts[@]}")
-    assert run_runbook 'Upgrade etcd' && assert all_members_run "$(release 3.6)"
+    assert run_runbook "Upgrade Debian's packages" || return 1
+    assert all_members_run 3.5.37
+}
+
+scenario_runbook_upgrade_and_both_ways_back() {
+    local upgrade_backup
+    assert recreate_hosts || return 1
+    collect_report
+    assert provide_archives 3.5.37 3.6 || return 1
+    assert run_runbook 'Upgrade from a release archive' || return 1
+    assert all_members_run "$(release 3.6)" || return 1
+    assert on_host host1 test -x /usr/bin/etcd.distrib || return 1
+    assert run_runbook 'Downgrade etcd' || return 1
+    assert all_members_run 3.5.37 || return 1
+    assert await_idle_cluster || return 1
+    assert verify_report "${cluster_hosts[@]}" || return 1
+
+    assert etcdctl_with_long_timeout host1 put /restored old >/dev/null || return 1
+    assert run_runbook 'Upgrade from a release archive' || return 1
+    upgrade_backup=$(sed -n 's/^Backup on [^ ]*: //p' <<<"$output")
+    assert etcdctl_with_long_timeout host1 put /restored new >/dev/null || return 1
+    assert verify_report "${cluster_hosts[@]}" || return 1
+    assert run_runbook 'Restore the backup of the upgrade' || return 1
+    assert all_members_run 3.5.37 || return 1
+    has_restored_old_snapshot
 }
 
 # --- Running the guides ----------------------------------------------------------------------------
@@ -297,6 +320,7 @@ run_runbook() {
 # Replaces the guides' example values with those of the test hosts.
 localize_runbook() {
     sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
+        -e "s/etcd-20270104T015641Z-r2968[.]db/${upgrade_backup:-}/" \
         -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g" -e "s|https://s3[.]example[.]org|http://$s3_address|"
 }
 

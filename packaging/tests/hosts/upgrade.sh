@@ -1,34 +1,54 @@
 # shellcheck shell=bash
-# Host scenarios that upgrade etcd. Sourced after long.sh, whose conventions apply. For each known upgrade problem,
+# Host scenarios that upgrade etcd from the admin host. Sourced after long.sh, whose conventions apply. For each known upgrade problem,
 # a scenario reproduces it with plain etcd, checks that the agent refuses the upgrade, and applies the suggested fix.
-# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
 
 # Debian's 3.5.16 is too old to be upgraded to 3.6.
 recent_3_5=3.5.37
 
-scenario_upgrade_with_wrong_version_installed() {
+scenario_upgrade_with_wrong_command() {
     local old
-    assert start_from 3.4 && assert provide_archives 3.4 3.5 3.6 || return 1
+    assert start_from 3.4 || return 1
+    assert provide_archives 3.4 3.5 3.6 || return 1
+    assert make_leader host1 || return 1
     old=$(release 3.4)
-    assert faulty_hook_pauses "$recent_3_5" true "runs etcd $old after its restart" && assert exits_with 0 ctl host1 rollout abort &&
-        assert verify_report "$failed_host" || return 1
-    assert faulty_hook_pauses "$recent_3_5" "exec $archive_hook $(release 3.5)" "runs etcd $(release 3.5) after its restart" &&
-        assert await 60 health_mentions host1 'different etcd versions' && assert revert_upgrade "$old" && assert verify_report "$failed_host" || return 1
-    assert faulty_hook_pauses "$recent_3_5" "exec $archive_hook $(release 3.6)" 'unsafe to start' || return 1
-    expected_down=("$failed_host")
-    assert reinstall_on "$failed_host" "$old" && assert revert_upgrade "$old"
+
+    # The command is missing on the last host.
+    assert on_host host2 ln -s /bin/true /usr/local/bin/install-etcd || return 1
+    assert on_host host3 ln -s /bin/true /usr/local/bin/install-etcd || return 1
+    upgrade_fails 3 'Command not found: install-etcd' "$recent_3_5" install-etcd || return 1
+    assert output_contains 'because of host1' || return 1
+    ssh_list=ssh://host1,ssh://host2 upgrade_fails 3 'Add host3 to --host' "$recent_3_5" true || return 1
+    assert verify_report || return 1
+
+    upgrade_fails 1 "host2 is healthy, but runs etcd $old, not $recent_3_5" "$recent_3_5" true || return 1
+    assert output_contains 'etcd.service starts /usr/bin/etcd' || return 1
+    assert verify_report host2 || return 1
+
+    upgrade_fails 1 "runs etcd $(release 3.5), not $recent_3_5" "$recent_3_5" "$installer" "$(archive 3.5)" || return 1
+    assert await 60 health_mentions host1 'different etcd versions' || return 1
+    reverts_to 3.4 || return 1
+    assert verify_report host2 || return 1
+
+    expected_down=(host2)
+    upgrade_fails 1 'host2 is still down' "$recent_3_5" "$installer" "$(archive 3.6)" || return 1
+    # The member is left to the operator, and a repeated command says so instead of waiting for it.
+    upgrade_fails 3 'start' "$recent_3_5" true || return 1
+    assert reinstall_on host2 3.4 || return 1
+    assert all_members_run "$old"
 }
 
 scenario_upgrade_through_all_versions() {
     local lease
-    assert start_from 3.4 && assert provide_archives 3.6 3.7 && assert provide_packages "$recent_3_5" || return 1
+    # The packages cannot replace a program that the installer of archives has taken over.
+    etcd_binaries=packaged && assert recreate_hosts && collect_report || return 1
+    assert provide_archives 3.6 3.7 && assert provide_packages "$recent_3_5" || return 1
     assert plain_etcd_fails_on_skipped_version && assert upgrade_is_refused 3.6 'would skip a minor version' || return 1
 
     # After an outage, the observer requests /health, which etcd 3.4 logs as a v2 request. A snapshot must cover these
     # requests before the upgrade to 3.6.
-    assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=50 && assert upgrade_to "$recent_3_5" install-etcd-package || return 1
-    assert exits_with 0 on_host host1 journalctl -u 'etcd-agent-hook@*' && assert output_contains 'policy-rc.d returned 101' &&
-        assert [ ! -e "$(host_root host1)/usr/sbin/policy-rc.d" ] || return 1
+    assert for_each_host append_setting ETCD_SNAPSHOT_COUNT=50 || return 1
+    assert upgrade_to "$recent_3_5" apt-get -y -o Dpkg::Options::=--force-confold install etcd-server etcd-client || return 1
 
     assert for_each_host remove_setting ETCD_SNAPSHOT_COUNT && assert append_setting DAEMON_ARGS=--experimental-initial-corrupt-check host3 &&
         assert append_setting ETCD_EXPERIMENTAL_WATCH_PROGRESS_NOTIFY_INTERVAL=5s host2 && assert upgrade_to 3.6 || return 1
@@ -39,8 +59,8 @@ scenario_upgrade_through_all_versions() {
     assert sed -i 's/experimental-initial-corrupt-check/feature-gates=InitialCorruptCheck=true/; s/^ETCD_EXPERIMENTAL_/ETCD_/' \
         "$(host_root host2)$(settings_file)" "$(host_root host3)$(settings_file)" && assert upgrade_to 3.7 || return 1
 
-    assert exits_with 0 upgrade 3.7 && assert output_contains 'all members were skipped' && assert hashes_are_equal &&
-        assert upgrade_is_refused 3.6 'downgrade procedure' || return 1
+    assert exits_with 0 upgrade 3.7 && assert output_contains 'host1 already runs' && assert output_lacks 'Backup on' && assert hashes_are_equal &&
+        assert upgrade_is_refused 3.6 'would be a downgrade' || return 1
     # etcd 3.7 omits the lease from a keys-only response.
     lease=$(etcdctl_with_long_timeout host1 lease grant 600 | awk '{ print $2 }')
     assert etcdctl_with_long_timeout host1 put --lease "$lease" /leased x >/dev/null && assert exits_with 0 ctl host1 keys --keys-only --detail /leased &&
@@ -71,21 +91,65 @@ scenario_upgrade_refuses_v2_data_and_hidden_learners() {
     assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 && assert upgrade_to 3.6
 }
 
-# The hook succeeds on the first member, and fails on the second after deleting the etcd binary.
-scenario_upgrade_with_hook_that_fails_halfway() {
-    local old first
-    assert start_from 3.6 && assert provide_archives 3.6 3.7 || return 1
-    old=$(release 3.6)
-    first=$(first_follower)
-    assert faulty_hook_pauses 3.7 "[ \$(hostname) = $first ] || { rm /usr/bin/etcd; exit 1; }; exec $archive_hook \$1" 'exit status 1' || return 1
-    expected_down=("$first" "$failed_host")
-    assert [ "$(running_version "$first")" = "$(release 3.7)" ] && assert reinstall_on "$failed_host" "$old" && assert revert_upgrade "$old"
+# The command succeeds on the first member, and fails on the second after deleting the etcd binary.
+scenario_upgrade_with_command_that_fails_halfway() {
+    assert start_from 3.6 || return 1
+    assert provide_archives 3.6 3.7 || return 1
+    assert make_leader host1 || return 1
+    expected_down=(host2 host3)
+    upgrade_fails 1 'exit status 1' 3.7 sh -c '[ "$MEMBER_NAME" = host2 ] || { rm /usr/bin/etcd; exit 1; }; exec "$@"' sh "$installer" "$(archive 3.7)" || return 1
+    assert [ "$(running_version host2)" = "$(release 3.7)" ] || return 1
+    assert reinstall_on host3 3.6 || return 1
+    reverts_to 3.6
 }
 
-archive_hook=/etc/etcd-agent/hooks.d/install-etcd-archive
+# Each kill finds the upgrade at a later step. The host that is at work finishes by itself.
+scenario_upgrade_survives_killed_client() {
+    local step
+    assert start_from 3.6 || return 1
+    assert provide_archives 3.6 3.7 || return 1
+    assert make_leader host1 || return 1
+    expected_down=("${cluster_hosts[@]}")
+    for step in ^Checking 'point of no return' '^Backup on'; do
+        start_upgrade 3.7 true
+        assert signal_job KILL "$step" || return 1
+        assert await_idle_cluster || return 1
+    done
+    kill_upgrade_at host2 stop || return 1
+    kill_upgrade_at host3 command || return 1
+    assert [ "$(running_version host3)" = "$(release 3.7)" ] || return 1
+    reverts_to 3.6 || return 1
+    assert make_leader host1 || return 1
+    kill_upgrade_at host2 start || return 1
+
+    # The process on the host dies too, so nobody starts the member.
+    assert install_breakpoints host3 || return 1
+    assert set_breakpoint host3 command || return 1
+    start_upgrade 3.7 "${pausing_installer[@]}" "$(archive 3.7)"
+    assert await 120 is_at_breakpoint host3 || return 1
+    assert on_host host3 pkill -KILL -f 'restart --request-id' || return 1
+    wait_for_background && log "$output"
+    assert [ "$exit_status" != 0 ] || return 1
+    assert clear_breakpoint host3 || return 1
+    upgrade_fails 3 host3 3.7 || return 1
+    run_printed_step "$admin_host" ' start' || return 1
+
+    assert await_idle_cluster || return 1
+    assert make_leader host1 || return 1
+    kill_upgrade_at host3 started || return 1
+    kill_upgrade_at host1 started || return 1
+    assert exits_with 0 upgrade 3.7 || return 1
+    log "$output"
+    assert output_contains 'the cluster version is 3.7.' || return 1
+    assert hashes_are_equal
+}
+
+installer=/usr/share/doc/etcd-agent/examples/install-etcd-archive
+pausing_installer=(sh -c '[ ! -x /usr/local/bin/breakpoint ] || breakpoint command; exec "$@"' sh "$installer")
 
 # release VERSION: prints the release that the tests use for a version such as 3.6.
 release() { etcd_version "$(etcd_directory "$1")"; }
+archive() { echo "/opt/etcd/etcd-v$(release "$1")-linux-amd64.tar.gz"; }
 running_version() { etcdctl_with_long_timeout "$1" endpoint status -w json | sed -n 's/.*"version":"\([0-9.]*\)".*/\1/p'; }
 
 # start_from VERSION: recreates the hosts unless all members already run that version.
@@ -93,7 +157,7 @@ start_from() {
     all_members_run "$(release "$1")" || { etcd_binaries=$(etcd_directory "$1") && recreate_hosts && collect_report; }
 }
 
-# provide_archives VERSION…: installs the example hook, the cluster key and these archives on each host.
+# provide_archives VERSION…: puts these archives on each host, and creates the admin host.
 provide_archives() {
     local version directory archive name
     for version; do
@@ -102,13 +166,10 @@ provide_archives() {
         [ -e "$archive" ] || (cd "$directory" && tar -c --transform 's|^|etcd/|' etcd etcd?tl | gzip -1 >"$archive") || return 1
         for name in "${cluster_hosts[@]}"; do install -D -m 0644 -t "$(host_root "$name")/opt/etcd" "$archive" || return 1; done
     done
-    for name in "${cluster_hosts[@]}"; do
-        sed 's|^destination=.*|destination=/usr/bin|' "$root/packaging/packages/hooks.d/install-etcd-archive" |
-            install -m 0755 /dev/stdin "$(host_root "$name")$archive_hook" && install_cluster_key "$name" || return 1
-    done
+    create_operator
 }
 
-# provide_packages RELEASE: installs the example hook and an apt repository on each host. The repository contains
+# provide_packages RELEASE: installs an apt repository on each host. The repository contains
 # Debian's packages with their original maintainer scripts and the binaries of this release.
 provide_packages() {
     local repository=$hosts_work/repository info=$hosts_base/var/lib/dpkg/info tree package file
@@ -135,7 +196,6 @@ provide_packages() {
 # install_repository DIRECTORY HOST
 install_repository() {
     cp -r "$1" "$(host_root "$2")/opt/" && echo "deb [trusted=yes] file:/opt/${1##*/} ./" >"$(host_root "$2")/etc/apt/sources.list" &&
-        install -m 0755 "$root/packaging/packages/hooks.d/install-etcd-package" "$(host_root "$2")/etc/etcd-agent/hooks.d/" &&
         on_host_quietly "$2" apt-get update
 }
 
@@ -158,25 +218,50 @@ all_members_run() {
     for name in "${cluster_hosts[@]}"; do [ "$(running_version "$name")" = "$1" ] || return 1; done
 }
 
-# upgrade VERSION [HOOK]
-upgrade() { await_idle_cluster && ctl host1 upgrade "$(release "$1")" --hook "${2:-${archive_hook##*/}}" --yes --settle 0; }
+# upgrade VERSION [COMMAND…]: the default command installs that version's archive.
+upgrade() {
+    local command=("${@:2}")
+    [ $# -gt 1 ] || command=("$installer" "$(archive "$1")")
+    on_admin etcd-agentctl --host "${ssh_list:-$sudo_hosts}" upgrade "$(release "$1")" --yes --settle 0 -- "${command[@]}"
+}
 
-# upgrade_to VERSION [HOOK]: asserts that the upgrade succeeds and reports a valid backup.
+# start_upgrade VERSION COMMAND…
+start_upgrade() { start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" upgrade "$(release "$1")" --yes --settle 0 -- "${@:2}"; }
+
+# kill_upgrade_at HOST BREAKPOINT: kills the client of an upgrade to 3.7 there, and asserts that the host completes its part.
+kill_upgrade_at() {
+    assert install_breakpoints "$1" || return 1
+    assert set_breakpoint "$1" "$2" || return 1
+    start_upgrade 3.7 "${pausing_installer[@]}" "$(archive 3.7)"
+    assert await 120 is_at_breakpoint "$1" || return 1
+    assert signal_job KILL . || return 1
+    assert clear_breakpoint "$1" || return 1
+    assert await 120 has_no_disruption || return 1
+    log "$1 runs $(running_version "$1") after a kill at '$2'"
+    # A host that learns of the hangup before its command has begun starts the member again without it.
+    [ "$2" = stop ] && [ "$(running_version "$1")" != "$(release 3.7)" ] || assert [ "$(running_version "$1")" = "$(release 3.7)" ]
+}
+
+# upgrade_to VERSION [COMMAND…]: asserts that the upgrade succeeds and reports a valid backup.
 upgrade_to() {
     local previous
     previous=$(running_version host1)
     expected_down=("${cluster_hosts[@]}")
+    await_idle_cluster || return 1
     exits_with 0 upgrade "$@" && log "$output" && output_contains "the cluster version is ${1:0:3}." || return 1
-    [ "${previous:0:3}" = "${1:0:3}" ] || output_contains '[point of no return]' || return 1
-    [[ $output =~ Backup\ on\ ([a-z0-9]+):\ (/[^[:space:]]+) ]] || fail "the output names no backup" || return 1
-    exits_with 0 ctl "${BASH_REMATCH[1]}" db check --file "${BASH_REMATCH[2]}" && assert all_members_run "$(release "$1")"
+    [ "${previous:0:3}" = "${1:0:3}" ] || output_contains 'is the last member, and so the point of no return' || return 1
+    [[ $output =~ Backup\ on\ ([a-z0-9]+):\ ([^[:space:]]+) ]] || fail "the output names no backup" || return 1
+    exits_with 0 ctl "${BASH_REMATCH[1]}" db check --file "$backup_directory/${BASH_REMATCH[2]}" && assert all_members_run "$(release "$1")"
 }
+
+# upgrade_fails STATUS TEXT VERSION [COMMAND…]
+upgrade_fails() { assert exits_with "$1" upgrade "${@:3}" && log "$output" && assert output_contains "$2"; }
 
 # upgrade_is_refused VERSION TEXT…
 upgrade_is_refused() {
     local text pids
     pids=$(etcd_pids)
-    exits_with 3 upgrade "$1" && log "$output" || return 1
+    await_idle_cluster && exits_with 3 upgrade "$1" && log "$output" || return 1
     for text in "${@:2}"; do output_contains "$text" || return 1; done
     [ "$(etcd_pids)" = "$pids" ] || fail "a member was stopped"
 }
@@ -219,30 +304,11 @@ exec_plain_member() {
         --initial-cluster plain1=http://127.0.0.1:2380,plain2=http://127.0.0.2:2380 >"$hosts_work/plain$1.log" 2>&1
 }
 
-# faulty_hook_pauses VERSION SCRIPT TEXT: asserts that the upgrade pauses with rollback instructions. Sets $failed_host
-# and leaves a working hook in place.
-faulty_hook_pauses() {
-    for_each_host install_hook faulty "$2" && exits_with 1 upgrade "$1" faulty && log "$output" && output_contains "$3" || return 1
-    output_contains 'paused automatically' || return 1
-    [[ $output =~ requires\ root\),\ run\ on\ ([a-z0-9]+) ]] || fail "no rollback is suggested" || return 1
-    failed_host=${BASH_REMATCH[1]}
-    for_each_host install_hook faulty "exec $archive_hook \$1"
-}
-
-# run_suggested HOST PURPOSE [OPTION]: runs the command that the paused upgrade suggests for this purpose.
-run_suggested() {
-    local command
-    command=$(ctl "$1" rollout | sed -n "s/.*$2[^:]*: //p")
-    [ -n "$command" ] || fail "the rollout status suggests no command for '$2'" || return 1
-    exits_with 0 on_host "$1" sh -c "$command${3:+ $3}"
-}
-
-# reinstall_on HOST VERSION: reinstalls that version on a failed member and waits for the member to recover.
+# reinstall_on HOST VERSION: does what the guide says for a member that is down.
 reinstall_on() {
-    run_suggested "$1" "To reinstall $2" && { await 20 member_is_healthy "$1" || run_suggested "$1" 'If etcd is still down afterward'; } &&
-        await 60 has_no_disruption
+    exits_with 0 on_host "$1" "$installer" "$(archive "$2")" /usr/bin && exits_with 0 ctl "$1" start --settle 0 && await 60 has_no_disruption
 }
 
 has_no_disruption() { [[ $(api host1 /v1/lock) != *'"disruption"'* ]]; }
 
-revert_upgrade() { run_suggested host1 "To roll back all members to $1" '--yes --settle 0' && assert all_members_run "$1"; }
+reverts_to() { assert exits_with 0 upgrade "$1" && log "$output" && assert all_members_run "$(release "$1")" && assert await_idle_cluster; }
