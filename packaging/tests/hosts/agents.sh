@@ -106,12 +106,6 @@ declare_own_backups() {
     printf '[Service]\nEnvironment=ETCD_AGENT_BACKUP_INTERVAL=off\n' | install -D -m 0644 /dev/stdin "$(host_root "$1")$own_backups_drop_in"
 }
 
-# install_cluster_key HOST: installs the key that rollouts with a hook or a reboot require.
-install_cluster_key() {
-    on_host "$1" install -m 0600 -o "$(on_host "$1" systemctl show -P User etcd-agent.service)" /dev/stdin /etc/etcd-agent/cluster.key \
-        < <(echo 'the-cluster-key-of-the-test-hosts')
-}
-
 # add_drop_in HOST UNIT LINE…: writes a runtime drop-in, which is removed at the next boot.
 add_drop_in() {
     local name=$1 unit=$2
@@ -127,6 +121,13 @@ remove_drop_ins() {
     shift
     # shellcheck disable=SC2016
     on_host "$name" sh -c 'for unit; do rm -rf "/run/systemd/system/$unit.d"; done; systemctl daemon-reload' sh "$@"
+}
+
+# run_after_next_stop HOST SCRIPT: has etcd's unit run the script once, as root. No check before the stop can foresee its effect.
+run_after_next_stop() {
+    # The file empties itself. If it were missing, the shell's error would be the last line in etcd's log.
+    printf '%s\n' 'rm /run/after-stop' 'touch /run/after-stop' "$2" | on_host "$1" sh -c 'cat >/run/after-stop' || return 1
+    add_drop_in "$1" etcd.service '[Service]' 'ExecStopPost=+/bin/sh /run/after-stop'
 }
 
 # restart_agent_with HOST [LINE…]: restarts the agent with these [Service] lines, or with the defaults.
@@ -149,9 +150,9 @@ revoke_leases() {
 
 # --- Blocking a restart in a phase -----------------------------------------------------------------
 
-# install_breakpoints HOST: prepares the host for set_breakpoint. The "hook" breakpoint is a restart hook. The "stop",
-# "start" and "started" breakpoints are ExecStop=, ExecStartPre= and ExecStartPost= commands of etcd's unit. At
-# "started", etcd is already serving clients.
+# install_breakpoints HOST: prepares the host for set_breakpoint. The "stop", "stopped", "start" and "started" breakpoints
+# are ExecStop=, ExecStopPost=, ExecStartPre= and ExecStartPost= commands of etcd's unit. At "stopped", etcd has exited,
+# but a start has to wait. At "started", etcd is already serving clients.
 install_breakpoints() {
     local root
     root=$(host_root "$1")
@@ -161,13 +162,12 @@ cd /run/breakpoints 2>/dev/null && [ -e "$1" ] || exit 0
 touch "$1.reached"
 while [ -e "$1" ]; do sleep 0.1; done
 END
-    printf '#!/bin/sh\nexec /usr/local/bin/breakpoint hook\n' >"$root/etc/etcd-agent/hooks.d/breakpoint"
-    chmod 0755 "$root/usr/local/bin/breakpoint" "$root/etc/etcd-agent/hooks.d/breakpoint"
-    add_drop_in "$1" etcd.service '[Service]' 'ExecStop=+/usr/local/bin/breakpoint stop' \
+    chmod 0755 "$root/usr/local/bin/breakpoint"
+    add_drop_in "$1" etcd.service '[Service]' 'ExecStop=+/usr/local/bin/breakpoint stop' 'ExecStopPost=+/usr/local/bin/breakpoint stopped' \
         'ExecStartPre=+/usr/local/bin/breakpoint start' 'ExecStartPost=+/usr/local/bin/breakpoint started' TimeoutSec=5min
 }
 
-# set_breakpoint HOST PHASE: PHASE is stop, hook, start or started.
+# set_breakpoint HOST PHASE: PHASE is stop, stopped, start or started.
 # shellcheck disable=SC2016 # expanded on the test host
 set_breakpoint() { on_host "$1" sh -c 'rm -rf /run/breakpoints && mkdir /run/breakpoints && touch "/run/breakpoints/$1"' sh "$2"; }
 is_at_breakpoint() { on_host "$1" sh -c 'ls /run/breakpoints/*.reached' >/dev/null 2>&1; }
@@ -185,9 +185,20 @@ find_blocked_host() {
 # restart_until_breakpoint HOST PHASE: restarts etcd in the background, and waits until the restart blocks in PHASE.
 restart_until_breakpoint() {
     install_breakpoints "$1" && set_breakpoint "$1" "$2" || return 1
-    run_in_background ctl "$1" restart --hook breakpoint --settle 0 --reason "blocked in phase $2"
+    run_in_background ctl "$1" restart --settle 0 --reason "blocked in phase $2"
     await 60 is_at_breakpoint "$1" || fail "phase $2 was not reached: $(cat "$hosts_work/background.out")"
 }
+
+# freeze_agent_after_stop HOST: restarts etcd in the background, and freezes the agent before it can ask for the start.
+# etcd's unit is then inactive.
+freeze_agent_after_stop() {
+    restart_until_breakpoint "$1" stopped || return 1
+    on_host "$1" systemctl kill -s STOP --kill-who=main etcd-agent || return 1
+    clear_breakpoint "$1" || return 1
+    await 30 etcd_is_inactive "$1"
+}
+
+etcd_is_inactive() { [ "$(on_host "$1" systemctl is-active etcd)" = inactive ]; }
 
 # --- Observer --------------------------------------------------------------------------------------
 

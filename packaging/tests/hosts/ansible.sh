@@ -20,8 +20,6 @@ scenario_ansible_role() {
         assert play_changes 0 --limit host1 -e @variables.yml && assert exits_with 3 guard_is_active host1 || return 1
     assert exits_with 0 ctl host1 backup now && assert output_contains /srv/backups/ &&
         assert await 120 on_host_quietly host1 test -e /run/hook-ran &&
-        assert exits_with 0 ctl host1 restart --hook mark --dry-run &&
-        assert [ "$(on_host host1 stat -c '%U %a' /etc/etcd-agent/cluster.key)" = 'etcd 600' ] &&
         assert exits_with 0 run_on_bridge curl -sSf --max-time 60 --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" \
             --key "$ca_directory/client-key.pem" "https://$(host_address host1):2390/v1/health" || return 1
 
@@ -34,9 +32,9 @@ scenario_ansible_role() {
 scenario_ansible_role_protects_root() {
     { [ -d "$(play_directory)" ] || { assert create_admin_host && assert prepare_for_ansible host1 && assert install_example_play; }; } &&
         assert write_all_variables && assert as_etcd ln -s /usr/local/sbin /var/lib/etcd/backups &&
-        assert on_host host1 rm -f /etc/etcd-agent/hooks.d/mark || return 1
+        assert on_host host1 rm -f /etc/etcd-agent/backup.d/mark || return 1
     assert play_changes 1 --limit host1 --diff -e @variables.yml -e '{"etcd_agent_settings": {"ETCD_AGENT_BACKUP_DIR": "/var/lib/etcd/backups"}}' &&
-        assert [ "$(on_host host1 stat --printf '%U %a,' /usr/local/sbin /etc/etcd-agent/{hooks,backup}.d/mark)" = 'root 755,root 700,root 700,' ] &&
+        assert [ "$(on_host host1 stat --printf '%U %a,' /usr/local/sbin /etc/etcd-agent/backup.d/mark)" = 'root 755,root 700,' ] &&
         assert output_lacks hook-ran && assert on_host host1 rm /var/lib/etcd/backups
 }
 
@@ -59,13 +57,11 @@ write_all_variables() {
     printf '#!/bin/sh\ntouch /run/hook-ran\n' >"$(play_directory)/mark"
     cat >"$(play_directory)/variables.yml" <<'END'
 etcd_agent_guard: false
-etcd_agent_cluster_key: the-cluster-key-of-the-test-hosts
-etcd_agent_restart_hooks: [mark]
 etcd_agent_backup_hooks: [mark]
 etcd_agent_tls_files: [ca.pem, "member-{{ inventory_hostname }}.pem", "member-{{ inventory_hostname }}-key.pem"]
 etcd_agent_settings:
   ETCD_AGENT_BACKUP_DIR: /srv/backups
-  ETCD_AGENT_HOOK_TIMEOUT: 900
+  ETCD_AGENT_VERIFY_TIMEOUT: 900
   ETCD_AGENT_WARN_FRAGMENTATION: off
   ETCD_AGENT_LISTEN: 0.0.0.0:2390
   ETCD_AGENT_LISTEN_CACERT: /etc/etcd-agent/tls/ca.pem

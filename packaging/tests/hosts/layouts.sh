@@ -34,10 +34,9 @@ scenario_restart_with_generated_environment_file() {
     local pid
     select_victim && assert switch_layout generated_environment_file && pid=$(main_pid "$victim" etcd-agent) &&
         assert exits_with 0 ctl "$victim" restart --settle 0 && assert [ "$(main_pid "$victim" etcd-agent)" = "$pid" ] || return 1
-    assert restart_until_breakpoint "$victim" hook && assert kill_agent "$victim" || return 1
+    assert freeze_agent_after_stop "$victim" && assert kill_agent "$victim" || return 1
     # shellcheck disable=SC2046 # split into leases
     revoke_leases "$(other_host "$victim")" $(lock_leases "$(other_host "$victim")")
-    clear_breakpoint "$victim"
     wait_for_background
     assert await 30 member_is_healthy "$victim" && assert await_idle_cluster && assert remove_drop_ins "$victim" etcd.service &&
         assert stop_and_start_with_new_agent && assert start_refuses_wiped_data && assert switch_layout environment_file
@@ -54,16 +53,15 @@ scenario_start_with_generated_config_file() {
 scenario_rescue_with_settings_from_other_unit() {
     select_victim && assert switch_layout other_unit &&
         assert add_drop_in "$victim" etcd-agent-rescue.timer '[Timer]' OnActiveSec= OnActiveSec=12s &&
-        assert restart_until_breakpoint "$victim" hook && assert on_host "$victim" systemctl mask --runtime -q etcd-agent.service &&
+        assert freeze_agent_after_stop "$victim" && assert on_host "$victim" systemctl mask --runtime -q etcd-agent.service &&
         assert kill_agent "$victim" && assert on_host "$victim" systemctl stop etcd-settings &&
         assert on_host "$victim" test ! -e /run/etcd-settings/env &&
         assert exits_with 0 on_host "$victim" etcd-agent --check-start && assert await 40 member_is_healthy "$victim" || return 1
-    clear_breakpoint "$victim"
     remove_drop_ins "$victim" etcd-agent-rescue.timer etcd.service
     on_host "$victim" systemctl unmask --runtime -q etcd-agent.service
     assert on_host "$victim" systemctl start etcd-agent.service && wait_for_background && assert await_idle_cluster || return 1
 
-    # A hook that restarts the other unit applies a change of its template.
+    # A command that restarts the other unit applies a change of its template.
     assert on_host "$victim" sh -c 'echo ETCD_MAX_SNAPSHOTS=7 >>/etc/etcd/template' &&
         assert exits_with 0 ctl "$victim" restart -- systemctl restart etcd-settings &&
         assert on_host "$victim" grep -qzx ETCD_MAX_SNAPSHOTS=7 "/proc/$(main_pid "$victim" etcd)/environ" &&

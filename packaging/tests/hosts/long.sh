@@ -8,17 +8,17 @@ scenario_rollout_pauses_on_start_failure() {
     follower=$(first_follower)
     leader=$(leader_host)
     expected_down=("$follower")
-    assert for_each_host install_cluster_key || return 1
-    # The preflight passes, because the hook adds the invalid setting after etcd has stopped.
-    assert for_each_host install_hook break "[ \$(hostname) != $follower ] || echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
-    assert exits_with 1 ctl "$leader" rolling-restart -y --hook break --reason 'broken settings' && assert output_contains 'was paused automatically' &&
+    # The preflight passes, because the invalid setting is added after etcd has stopped.
+    assert run_after_next_stop "$follower" "echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
+    assert exits_with 1 ctl "$leader" rolling-restart -y --reason 'broken settings' && assert output_contains 'was paused automatically' &&
         assert output_contains unit-active && assert output_contains 'the cause is in its settings' && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused || return 1
+    assert grep -qi "on $follower.*: etcd-agentctl health" <<<"$output" || fail "$output" || return 1
     alerts_fire EtcdOperationFailed EtcdNodeUnavailable || return 1
     # The rollout is stored in etcd, so it omits log excerpts. Only the member's local agent shows them.
     assert exits_with 1 ctl "$follower" diagnose && assert output_contains banana || return 1
     # The agent keeps retrying, so fixing the cause is enough.
     assert on_host "$follower" sed -i /banana/d "$(settings_file)" && assert await 90 ctl "$leader" restart --dry-run >"$hosts_work/dry-run.out" &&
-        assert exits_with 0 ctl "$leader" rollout abort && assert for_each_host remove_hook break
+        assert exits_with 0 ctl "$leader" rollout abort
 }
 
 # Upgrades each agent while its own member is restarting, each in a different phase, so that the rollout runs on both
@@ -83,49 +83,7 @@ scenario_restart_if_required_needs_reload() {
 
 restart_pending_is() { ctl "$1" health >/dev/null && api "$1" /metrics | grep -qx "etcd_agent_restart_pending $2"; }
 
-# The user "nobody" cannot open the agent's socket, but has a client certificate for etcd.
-scenario_forged_rollout_runs_no_hook() {
-    local follower name command id value
-    follower=$(first_follower)
-    expected_down=("$follower")
-    for name in "${cluster_hosts[@]}"; do rm -f "$(host_root "$name")/etc/etcd-agent/cluster.key"; done
-    assert for_each_host install_hook mark 'echo ran >>/etc/etcd-agent/hook-runs' &&
-        assert exits_with 3 ctl "$follower" rolling-restart -y --hook mark --members "$follower" && assert output_contains 'ssh root@HOST' || return 1
-    # The printed command creates a key that the running agent accepts.
-    command=$(grep -o 'head -c 32 .*' <<<"$output")
-    assert on_host "$follower" sh -c "$command" &&
-        assert exits_with 0 ctl "$follower" rolling-restart -y --hook mark --members "$follower" --settle 0 &&
-        assert exits_with 1 on_host "$follower" runuser -u nobody -- cat /etc/etcd-agent/cluster.key || return 1
-    # Replay the finished rollout under a new ID, first with its MAC and then without one.
-    id=$(api "$follower" /v1/rollouts/current | sed -n 's/^{"id":"\([^"]*\)".*/\1/p')
-    value=$(etcdctl_with_long_timeout "$follower" get --print-value-only "/etcd-agent/rollouts/$id" |
-        sed 's/"state":"succeeded"/"state":"running"/; s/"state":"succeeded"/"state":"pending"/; s/"endedAt":"[^"]*",//g')
-    assert forged_rollout_is_paused "$follower" forged-1 "${value//"$id"/forged-1}" &&
-        assert forged_rollout_is_paused "$follower" forged-2 "$(sed "s/$id/forged-2/g; s/,\"authorization\":{[^}]*}//" <<<"$value")" &&
-        assert test "$(cat "$(host_root "$follower")/etc/etcd-agent/hook-runs")" = ran &&
-        assert rm "$(host_root "$follower")"/etc/etcd-agent/{hook-runs,cluster.key} && assert for_each_host remove_hook mark
-}
-
-# forged_rollout_is_paused HOST ID VALUE
-forged_rollout_is_paused() {
-    assert etcdctl_as_nobody "$1" put "/etcd-agent/rollouts/$2" "$3" &&
-        assert etcdctl_as_nobody "$1" put /etcd-agent/rollouts/current "{\"version\":1,\"id\":\"$2\"}" &&
-        assert await 60 rollout_is "$1" paused && assert exits_with 0 ctl "$1" rollout && assert output_contains 'not signed with the cluster key' &&
-        assert exits_with 1 ctl "$1" rollout resume && assert exits_with 0 ctl "$1" rollout abort
-}
-
-# etcdctl_as_nobody HOST ARGUMENTS…
-etcdctl_as_nobody() {
-    install -D -m 0644 -t "$(host_root "$1")/opt/etcd-client" "$ca_directory"/{ca,client,client-key}.pem &&
-        on_host "$1" runuser -u nobody -- etcdctl --endpoints "https://$(host_address "$1"):2379" --command-timeout 60s \
-            --cacert /opt/etcd-client/ca.pem --cert /opt/etcd-client/client.pem --key /opt/etcd-client/client-key.pem "${@:2}" >/dev/null
-}
-
 settings_file() { if [ "$cluster_layout" = debian ]; then echo /etc/default/etcd; else echo /etc/etcd.env; fi; }
-
-# install_hook NAME COMMANDS HOST
-install_hook() { printf '#!/bin/sh\n%s\n' "$2" | install -m 0755 /dev/stdin "$(host_root "$3")/etc/etcd-agent/hooks.d/$1"; }
-remove_hook() { rm "$(host_root "$2")/etc/etcd-agent/hooks.d/$1"; }
 
 scenario_preflight_blocks_restart() {
     local line
@@ -176,14 +134,14 @@ scenario_missing_data_blocks_start() {
     local member
     member=$(on_host host2 find "$(data_directory)" -maxdepth 2 -name member)
     expected_down=(host2)
-    assert install_hook move-data "mv $member $member.moved" host2 && assert exits_with 1 ctl host2 restart --hook move-data && assert output_contains 'unsafe to start' &&
+    assert run_after_next_stop host2 "mv $member $member.moved" && assert exits_with 1 ctl host2 restart && assert output_contains 'unsafe to start' &&
         assert exits_with 3 on_host host2 systemctl is-active etcd-agent-rescue.timer && assert exits_with 3 ctl host2 start &&
         assert exits_with 3 ctl host1 restart && assert output_contains no-other-disruption || return 1
     # Neither the rescue service nor a restarted agent may start etcd.
     assert on_host host2 systemctl stop etcd-agent && assert on_host host2 systemctl start etcd-agent-rescue.service &&
         assert on_host host2 systemctl start etcd-agent && assert exits_with 3 ctl host2 start &&
         assert exits_with 3 on_host host2 systemctl is-active etcd && assert on_host host2 test ! -e "$member" || return 1
-    assert on_host host2 mv "$member.moved" "$member" && assert exits_with 0 ctl host2 start --settle 0 && assert remove_hook move-data host2
+    assert on_host host2 mv "$member.moved" "$member" && assert exits_with 0 ctl host2 start --settle 0
 }
 
 # An etcd 3.6 member makes 3.4 members panic, and 3.3 cannot run in a 3.4 cluster.
@@ -191,11 +149,16 @@ scenario_incompatible_version_blocks_start() {
     local incompatible
     expected_down=(host3)
     incompatible=$(etcd_directory 3.6 || etcd_directory 3.3) || fail "neither etcd 3.6 nor 3.3 is available" || return 1
-    assert install -D -m 0755 "$incompatible/etcd" "$(host_root host3)/opt/incompatible/etcd" && assert on_host host3 cp /usr/bin/etcd /opt/incompatible/old &&
-        assert install_hook swap-binary 'exec install /opt/incompatible/etcd /usr/bin/etcd' host3 || return 1
-    assert exits_with 1 ctl host3 restart --hook swap-binary && assert output_contains 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' &&
-        assert exits_with 3 on_host host3 systemctl is-active etcd && assert on_host host3 install /opt/incompatible/old /usr/bin/etcd &&
-        assert exits_with 0 ctl host3 start --settle 0 && assert remove_hook swap-binary host3 && assert on_host host3 rm -r /opt/incompatible
+    assert install -D -m 0755 "$incompatible/etcd" "$(host_root host3)/opt/incompatible/etcd" || return 1
+    assert on_host host3 cp /usr/bin/etcd /opt/incompatible/old || return 1
+    assert exits_with 1 ctl host3 restart -- install /opt/incompatible/etcd /usr/bin/etcd || return 1
+    log "$output"
+    assert output_contains 'host3 is still down.' || return 1
+    assert output_contains 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' || return 1
+    assert exits_with 3 on_host host3 systemctl is-active etcd || return 1
+    assert on_host host3 install /opt/incompatible/old /usr/bin/etcd || return 1
+    assert exits_with 0 ctl host3 start --settle 0 || return 1
+    assert on_host host3 rm -r /opt/incompatible
 }
 
 scenario_data_directory_replaced() {
@@ -219,7 +182,7 @@ scenario_clock_jump_during_restart() {
     assert cc -shared -fPIC -O2 -o "$(host_root host3)/usr/local/lib/clock_jump.so" "$lib_directory/clock_jump.c" || return 1
     assert restart_agent_with host3 Environment=LD_PRELOAD=/usr/local/lib/clock_jump.so && assert await_idle_cluster || return 1
     for change in touch rm; do
-        assert restart_until_breakpoint host3 hook && assert on_host host3 "$change" /run/clock-jump && assert clear_breakpoint host3 || return 1
+        assert restart_until_breakpoint host3 stopped && assert on_host host3 "$change" /run/clock-jump && assert clear_breakpoint host3 || return 1
         wait_for_background
         [ "$exit_status" = 0 ] || fail "the restart exited with $exit_status: $output" || return 1
         assert verify_clock_jump "$change" || return 1
@@ -241,7 +204,7 @@ scenario_agent_out_of_memory_during_restart() {
     expected_down=(host1)
     # Preallocate native memory, so that the Java heap is exhausted first. Native code may crash without an OutOfMemoryError.
     assert restart_agent_with host1 Environment=MALLOC_TOP_PAD_=67108864 && assert await_idle_cluster || return 1
-    assert restart_until_breakpoint host1 hook || return 1
+    assert restart_until_breakpoint host1 stopped || return 1
     old_pid=$(main_pid host1 etcd-agent)
     head -c 1000000 /dev/zero | etcdctl_with_long_timeout host2 put large >/dev/null || return 1
     assert as_etcd prlimit --pid "$old_pid" --as=1 || return 1
@@ -283,55 +246,26 @@ scenario_recover_resumes_after_host_crash() {
     assert host_boot "$victim" && assert await_idle_cluster && assert is_healthy_voter "$victim" && assert hashes_are_equal
 }
 
-scenario_rolling_reboot_under_load() {
-    local old_boot_ids
-    expected_down=("${cluster_hosts[@]}")
-    assert exits_with 2 ctl host1 restart --hook reboot && assert output_contains 'run as root: install' && assert for_each_host install_reboot_hook &&
-        assert exits_with 0 ctl host1 restart --hook reboot-if-required && assert output_contains 'no reboot is required' || return 1
-    old_boot_ids=$(boot_ids)
-    assert for_each_host install_cluster_key || return 1
-    assert exits_with 0 ctl host1 rolling-restart -y --reboot --detach --settle 0 --reason 'new kernel' && assert for_each_host complete_reboot &&
-        assert await 120 rollout_is host1 succeeded && assert for_each_host remove_reboot_hook || return 1
-    assert boot_ids_changed "$old_boot_ids"
-}
-
-# If the checkpoint is missing at boot, the agent cannot determine whether the host rebooted. This must not
-# cause a reboot loop.
-scenario_rollout_pauses_on_hanging_reboot() {
-    local first other
-    first=$(first_follower)
-    other=$(other_host "$first")
-    expected_down=("$first")
-    assert for_each_host install_cluster_key && assert for_each_host install_reboot_hook && assert for_each_host shorten_hook_timeout && assert await_idle_cluster &&
-        assert exits_with 0 ctl "$other" rolling-restart -y --reboot --detach --settle 0 --reason 'hanging reboot' &&
-        assert await_shutdown "$first" && assert await 150 rollout_is "$other" paused && assert exits_with 0 ctl "$other" rollout &&
-        assert output_contains 'Check the console of its host' || return 1
-    rm "$(host_root "$first")/var/lib/etcd-agent/operation.json"
-    assert host_boot "$first" && assert await 60 hook_result_is_unknown "$other" && assert exits_with 0 ctl "$other" rollout abort &&
-        assert for_each_host remove_reboot_hook && assert for_each_host restart_agent_with
-}
-
-shorten_hook_timeout() { restart_agent_with "$1" Environment=ETCD_AGENT_HOOK_TIMEOUT=40; }
-hook_result_is_unknown() { api "$1" /v1/rollouts/current | grep -q "The result of hook 'reboot' is unknown"; }
-
 scenario_recover_with_flooded_log() {
     select_victim && assert flood_log "$victim" 5 && assert recover_from_rollback && assert clear_journal "$victim"
 }
 
-scenario_rollout_waits_for_maintenance_window() {
-    local window
-    window=$(on_host host1 sh -c 'date -d "+2 hours" +%H:%M; date -d "+3 hours" +%H:%M' | paste -sd-)
-    assert exits_with 0 ctl host1 rolling-restart -y --detach --window "$window" --reason 'maintenance window test' &&
-        assert await 60 rollout_waits_for_window host1 && assert exits_with 0 ctl host1 rollout && assert output_contains 'which opens at' &&
-        assert exits_with 0 ctl host2 health && assert output_contains "only in the window $window" &&
-        assert exits_with 0 ctl host1 rollout pause && alerts_fire EtcdRolloutPaused &&
-        assert exits_with 0 ctl host1 rollout abort
+# The member that is down is still started and verified, but no other one is stopped.
+scenario_rollout_paused_by_operator() {
+    local first
+    first=$(first_follower)
+    expected_down=("$first")
+    assert install_breakpoints "$first" || return 1
+    assert set_breakpoint "$first" start || return 1
+    assert exits_with 0 ctl host1 rolling-restart -y --detach --settle 0 --reason 'pause test' || return 1
+    assert await 60 is_at_breakpoint "$first" || return 1
+    assert exits_with 0 ctl "$(other_host "$first")" rollout pause || return 1
+    assert clear_breakpoint "$first" || return 1
+    assert await 60 member_is_healthy "$first" || return 1
+    assert await 60 has_no_disruption || return 1
+    alerts_fire EtcdRolloutPaused || return 1
+    assert exits_with 0 ctl host1 rollout abort
 }
-
-rollout_waits_for_window() { api "$1" /v1/rollouts/current | grep -q 'Waiting for the maintenance window, which opens at'; }
-
-install_reboot_hook() { on_host "$1" install -m 0755 /usr/share/doc/etcd-agent/examples/reboot /etc/etcd-agent/hooks.d/; }
-remove_reboot_hook() { on_host "$1" rm /etc/etcd-agent/hooks.d/reboot; }
 
 # A reboot terminates the container, so the test has to boot it again.
 complete_reboot() { await_shutdown "$1" && host_boot "$1"; }
@@ -491,19 +425,15 @@ restore_cluster_state() {
 }
 
 # Runs last, because etcd cannot be downgraded.
-scenario_upgrade_with_hook() {
-    local name new_binaries directory
+scenario_upgrade_host_by_host() {
+    local name new_binaries
     expected_down=("${cluster_hosts[@]}")
     new_binaries=$(etcd_directory 3.5) || fail "etcd 3.5 is not available" || return 1
     for name in "${cluster_hosts[@]}"; do
-        directory=$(host_root "$name")
-        install -D -m 0755 -t "$directory/opt/etcd-3.5" "$new_binaries/etcd" "$new_binaries/etcdctl"
-        printf '#!/bin/sh\nexec install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/\n' >"$directory/etc/etcd-agent/hooks.d/upgrade"
-        chmod 0755 "$directory/etc/etcd-agent/hooks.d/upgrade"
+        assert install -D -m 0755 -t "$(host_root "$name")/opt/etcd-3.5" "$new_binaries/etcd" "$new_binaries/etcdctl" || return 1
+        assert exits_with 0 ctl "$name" restart --reason 'etcd 3.5' -- install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/ || return 1
+        assert await_idle_cluster || return 1
     done
-    assert for_each_host install_cluster_key || return 1
-    assert exits_with 0 ctl host1 rolling-restart -y --hook upgrade --reason 'etcd 3.5' && assert await_idle_cluster &&
-        assert exits_with 0 ctl host2 members || return 1
-    for name in "${cluster_hosts[@]}"; do rm "$(host_root "$name")/etc/etcd-agent/hooks.d/upgrade"; done
+    assert exits_with 0 ctl host2 members || return 1
     [ "$(grep -c '3\.5\.' <<<"$output")" = "${#cluster_hosts[@]}" ] || fail "not all members run 3.5: $output"
 }

@@ -26,8 +26,8 @@ scenario_rpm_lifecycle() {
 
     # Removing the package starts an etcd that the agent has stopped.
     expected_down=(host2)
-    assert restart_until_breakpoint host2 hook && assert exits_with 0 on_host host2 rpm --erase etcd-agent-jvm &&
-        assert await 180 member_is_healthy host2 && assert clear_breakpoint host2 &&
+    assert restart_until_breakpoint host2 stopped && assert exits_with 0 on_host host2 rpm --erase etcd-agent-jvm &&
+        assert clear_breakpoint host2 && assert await 180 member_is_healthy host2 &&
         assert exits_with 0 on_host host2 find /usr /etc/systemd /var/cache -name '*etcd-agent*' && assert test -z "$output" || return 1
     assert install_agent host2 && wait_for_background
 }
@@ -112,7 +112,7 @@ replace_deb_with_rpm() {
 # Like 'dnf swap', installs the new package before it removes the old one.
 swap_rpm() { install_rpm host2 jvm --install --replacefiles && exits_with 0 on_host host2 rpm --erase etcd-agent; }
 
-# Prints the modes of the programs, units and hooks.
+# Prints the modes of the programs, units and backup hooks.
 program_modes() {
     on_host "$1" sh -c 'find /usr/bin/etcd-agentctl /usr/bin/etcd-health.sh /usr/sbin/etcd-agent /usr/libexec/etcd-agent \
         /usr/lib/systemd/system/etcd-agent* /etc/etcd-agent/backup.d -printf "%p %M %u\n" | sort'

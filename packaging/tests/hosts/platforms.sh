@@ -69,18 +69,19 @@ run_printed() {
     on_host "$1" sh -c "${command/IMAGE/${3:-}}" >/dev/null
 }
 
-# Health, inspection, and a rolling restart with a hook.
+# Health, inspection, a restart with a command, and a rolling restart.
 check_daily_work() {
-    local name
-    for name in "${cluster_hosts[@]}"; do
-        printf '#!/bin/sh\necho "hook with $# arguments"\n' | install /dev/stdin "$(host_root "$name")/etc/etcd-agent/hooks.d/marker"
-        install_cluster_key "$name" || return 1
-    done
-    assert exits_with 0 ctl host1 health && assert exits_with 0 ctl host1 prefixes && assert output_contains /written &&
-        assert await 60 on_host_quietly host1 etcd-agentctl rolling-restart --dry-run --hook marker &&
-        assert exits_with 0 ctl host1 rolling-restart -y --hook marker --settle 0 &&
-        assert exits_with 0 on_host host1 journalctl -u etcd-agent-hook@marker -o cat && assert output_contains 'hook with 0 arguments' &&
-        assert output_lacks TARGET_VERSION && assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}"
+    assert exits_with 0 ctl host1 health || return 1
+    assert exits_with 0 ctl host1 prefixes || return 1
+    assert output_contains /written || return 1
+    assert await 60 on_host_quietly host1 etcd-agentctl rolling-restart --dry-run || return 1
+    assert exits_with 0 ctl host1 restart --settle 0 -- sh -c 'systemctl -q is-active etcd || echo "<$MEMBER_NAME>"' || return 1
+    assert output_contains '<host1>' || return 1
+    assert await_idle_cluster || return 1
+    assert await 60 on_host_quietly host1 etcd-agentctl rolling-restart --dry-run || return 1
+    assert exits_with 0 ctl host1 rolling-restart -y --settle 0 || return 1
+    assert await_idle_cluster || return 1
+    assert verify_report "${cluster_hosts[@]}"
 }
 
 check_recovery() { select_victim && assert recover_from_rollback; }

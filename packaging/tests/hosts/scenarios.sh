@@ -50,13 +50,15 @@ scenario_least_privilege() {
         done
         return 0
     fi
-    assert install_breakpoints host1 || return 1
-    for unit in etcd-agent-rescue.timer etcd-agent-hook@breakpoint.service; do
-        assert helper_grants "start $unit" && assert helper_grants "stop $unit" || return 1
+    assert write_root_file /etc/etcd-agent/backup.d/empty 0755 '#!/bin/sh' || return 1
+    for unit in etcd-agent-rescue.timer etcd-agent-backup@empty.service; do
+        assert await_job "$unit" start || return 1
+        assert await_job "$unit" stop || return 1
     done
+    assert as_root rm /etc/etcd-agent/backup.d/empty || return 1
     assert helper_grants 'start etcd.service' && assert helper_grants 'reset-failed etcd.service' || return 1
     for forbidden in 'restart dbus.service' 'stop systemd-journald.service' 'start debug-shell.service' 'mask etcd.service' 'disable etcd.service' \
-        daemon-reload 'kill etcd.service' 'start etcd-agent-hook@..service' 'start etcd-agent-rescue.service' \
+        daemon-reload 'kill etcd.service' 'start etcd-agent-backup@..service' 'start etcd-agent-rescue.service' \
         'set-property etcd.service MemoryMax=1G'; do
         # shellcheck disable=SC2086 # split into arguments
         ! as_etcd systemctl $forbidden && ! helper_grants "$forbidden" || fail "the etcd user can run: systemctl $forbidden" || return 1
@@ -89,7 +91,7 @@ scenario_dependent_services_keep_running() {
     assert for_each_host start_dependents && assert enable_guard host1 && before=$(describe_dependents) || return 1
     assert exits_with 0 ctl host2 rolling-restart -y --settle 0 && assert [ "$(describe_dependents)" = "$before" ] || return 1
 
-    assert restart_until_breakpoint host1 hook && assert kill_agent host1 && assert clear_breakpoint host1 || return 1
+    assert freeze_agent_after_stop host1 && assert kill_agent host1 || return 1
     revoke_leases host2 $(lock_leases host2)
     wait_for_background
     assert await_idle_cluster && assert [ "$(describe_dependents)" = "$before" ] && assert guard_is_active host1 || return 1
@@ -123,8 +125,8 @@ describe_dependents() {
     for name in "${cluster_hosts[@]}"; do on_host "$name" systemctl show -p MainPID "${dependent_units[@]}" | xargs; done
 }
 
-# Kills each agent in a different phase, while systemd stops or starts etcd. The next two scenarios cover the hook
-# phase.
+# Kills each agent in a different phase, while systemd stops or starts etcd. The next two scenarios cover the time
+# in between.
 scenario_agent_crashes_during_rollout() {
     local phases=(stop start started) number=0 name other old_pid
     expected_down=("${cluster_hosts[@]}")
@@ -151,10 +153,9 @@ scenario_rescue_timer_starts_etcd() {
     expected_down=(host3)
     # Shorten the timer, but keep it longer than a stop takes on a busy machine: a start job would cancel the stop job.
     add_drop_in host3 etcd-agent-rescue.timer '[Timer]' OnActiveSec= OnActiveSec=15s
-    assert restart_until_breakpoint host3 hook && assert on_host host3 systemctl mask --runtime -q etcd-agent.service && assert kill_agent host3 || return 1
-    [ "$(on_host host3 systemctl is-active etcd)" = inactive ] || fail "etcd is already running" || return 1
+    assert freeze_agent_after_stop host3 && assert on_host host3 systemctl mask --runtime -q etcd-agent.service && assert kill_agent host3 || return 1
+    etcd_is_inactive host3 || fail "etcd is already running" || return 1
     assert await 60 member_is_healthy host3 || return 1
-    clear_breakpoint host3
     remove_drop_ins host3 etcd-agent-rescue.timer
     on_host host3 systemctl unmask --runtime -q etcd-agent.service
     assert on_host host3 systemctl start etcd-agent.service && wait_for_background
@@ -164,7 +165,7 @@ scenario_watchdog_restarts_frozen_agent() {
     local old_pid
     expected_down=(host1)
     assert restart_agent_with host1 WatchdogSec=5s && assert await 60 ctl host1 restart --dry-run &&
-        assert restart_until_breakpoint host1 hook || return 1
+        assert restart_until_breakpoint host1 stopped || return 1
     old_pid=$(main_pid host1 etcd-agent)
     assert on_host host1 systemctl kill -s STOP --kill-who=main etcd-agent && assert await 60 agent_was_restarted host1 "$old_pid" || return 1
     remove_drop_ins host1 etcd-agent.service
@@ -174,7 +175,7 @@ scenario_watchdog_restarts_frozen_agent() {
 
 scenario_host_crash_during_restart() {
     expected_down=(host1)
-    assert restart_until_breakpoint host1 hook || return 1
+    assert restart_until_breakpoint host1 stopped || return 1
     host_crash host1
     wait_for_background
     revoke_leases host2 $(lock_leases host2)
@@ -184,7 +185,7 @@ scenario_host_crash_during_restart() {
 scenario_partition_during_restart() {
     local status=0
     expected_down=(host2)
-    assert restart_until_breakpoint host2 hook || return 1
+    assert restart_until_breakpoint host2 stopped || return 1
     host_disconnect host2
     revoke_leases host1 $(lock_leases host1)
     clear_breakpoint host2
@@ -200,7 +201,6 @@ etcd_is_starting() { on_host "$1" systemctl show -P ActiveState etcd | grep -Eqx
 scenario_agent_upgrade_during_rollout() {
     local name other leases
     expected_down=("${cluster_hosts[@]}")
-    # Do not block in a hook: if a hook finishes while its agent is down, its result is unknown and the rollout pauses.
     for name in "${cluster_hosts[@]}"; do assert install_breakpoints "$name" && assert set_breakpoint "$name" start || return 1; done
     assert exits_with 0 ctl host1 rolling-restart -y --detach --settle 0 --reason 'agent upgrade test' &&
         assert await 60 find_blocked_host || return 1
@@ -246,13 +246,11 @@ scenario_removal_and_purge_leave_etcd_running() {
     expected_down=(host3)
     final_check=cluster_is_healthy
     # Do not wait for the restart command, which keeps trying to reconnect to the removed agent.
-    assert restart_until_breakpoint host3 hook && assert for_each_host remove_agent &&
-        assert await 60 member_is_healthy host3 && assert clear_breakpoint host3 && assert for_each_host purge_agent
+    assert restart_until_breakpoint host3 stopped && assert for_each_host remove_agent &&
+        assert clear_breakpoint host3 && assert await 60 member_is_healthy host3 && assert for_each_host purge_agent
 }
 
 remove_agent() {
-    # dpkg does not remove the operator's hooks and cluster key.
-    rm -f "$(host_root "$1")"/etc/etcd-agent/{hooks.d/breakpoint,cluster.key}
     assert on_host "$1" dpkg --remove "$(package_name "$agent_runtime")" >"$hosts_work/$1/dpkg.log" 2>&1 || { cat "$hosts_work/$1/dpkg.log" >&2; return 1; }
     on_host "$1" test -d /var/lib/etcd-agent || fail "removing the package deleted the state directory"
 }
@@ -264,7 +262,7 @@ purge_agent() {
     # Other scenarios may have left backups, too.
     assert on_host "$1" test -e "$backup" &&
         assert on_host "$1" find /var/lib/etcd-agent \( -name '*.db*' -o -type d -empty \) -delete || return 1
-    # systemd keeps an entry for a hook's unit until the next boot.
+    # systemd keeps an entry for a backup hook's unit until the next boot.
     leftovers=$(on_host "$1" sh -c 'find /etc /usr/lib /usr/libexec /run /var/lib /var/cache -name "*etcd-agent*" -not -path "/var/lib/dpkg/*" -not -path "/run/systemd/units/*" 2>/dev/null')
     [ -z "$leftovers" ] || fail "left behind: $leftovers"
 }

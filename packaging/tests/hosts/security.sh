@@ -33,12 +33,34 @@ scenario_root_command_in_etcd_unit() {
 await_job() { helper_grants "$2 $1" && await 120 has_no_job "$1"; }
 has_no_job() { [ -z "$(as_root systemctl show -P Job "$1")" ]; }
 
+# Asks for every unit that the host has. The rescue timer only starts etcd, and root chooses the backup's hooks.
+scenario_etcd_user_starts_no_other_unit() {
+    local unit units
+    mapfile -t units < <(as_root systemctl list-unit-files --no-legend | awk '{ sub(/@[.]/, "@x.", $1); print $1 }')
+    assert grep -qx etcd-agent-defragment.service < <(printf '%s\n' "${units[@]}") || return 1
+    for unit in "${units[@]}"; do
+        case $unit in
+            etcd.service | etcd-agent-rescue.timer | etcd-agent-backup@*.service)
+                assert helper_grants "check $unit" || return 1
+                ;;
+            *)
+                ! helper_grants "start $unit" || fail "the helper has started $unit" || return 1
+                ! as_etcd systemctl start --no-block -- "$unit" || fail "systemd has started $unit" || return 1
+                ;;
+        esac
+    done
+    # Version 0.5.0 allowed this name, and a copy of its unit may be left in /etc.
+    ! helper_grants 'check etcd-agent-hook@x.service' || fail "the helper allows a restart hook" || return 1
+    # A helper that has given up would refuse everything too.
+    assert helper_grants 'start etcd.service'
+}
+
 # PrivilegedHelperTest has the crafted requests, and scenario_least_privilege the other units and verbs.
 scenario_helper_resists_abuse() {
     local attack
     assert helper_grants 'check etcd.service' || return 1
     ! helper_grants 'check etcd.service' nobody && ! as_etcd cat /run/etcd-agent-helper.lock || fail "the helper is not private" || return 1
-    ! helper_grants "start etcd-agent-hook@$(printf 'a%.0s' {1..100000}).service" || fail "an oversized request was granted" || return 1
+    ! helper_grants "start etcd-agent-backup@$(printf 'a%.0s' {1..100000}).service" || fail "an oversized request was granted" || return 1
     # Endless input; a connection that stays silent; many connections, one after the other and at once. Each must end.
     for attack in '$s = open_socket(); 1 while print $s "a" x 4096' '$s = open_socket(); 1 while <$s>' \
         'for (1 .. 300) { $s = open_socket(); shutdown $s, 1; 1 while <$s> }' '@all = map { open_socket() } 1 .. 500; for $s (@all) { 1 while <$s> }'; do
@@ -206,30 +228,33 @@ start_stand_in() {
 
 read_discovered_settings() { output=$(as_root etcd-agent --check-config 2>&1); [ -n "$output" ]; }
 
-scenario_hook_units_check_owner() {
-    local type directory
-    for type in hook backup; do
-        directory=/etc/etcd-agent/${type/hook/hooks}.d
-        write_root_file "$directory/marker" 0755 '#!/bin/sh' 'touch /run/hook-ran'
-        assert hook_runs "$type@marker" && assert as_root mv "$directory/marker" "$directory/marker.dpkg-old" &&
-            assert hook_is_refused "$type@marker.dpkg-old" && assert as_root ln -s marker.dpkg-old "$directory/marker" &&
-            assert hook_is_refused "$type@marker" && assert as_root mv "$directory/marker.dpkg-old" "$directory/marker" &&
-            assert hook_is_refused_if_etcd_owns "$type@marker" "$directory/marker" && assert hook_is_refused_if_etcd_owns "$type@marker" "$directory" &&
-            assert hook_is_refused_if_etcd_owns "$type@marker" /etc/etcd-agent && assert as_root chmod g+w "$directory/marker" &&
-            assert hook_is_refused "$type@marker" && assert as_root rm "$directory/marker" || return 1
+scenario_backup_hook_unit_checks_owner() {
+    local directory=/etc/etcd-agent/backup.d path
+    write_root_file "$directory/marker" 0755 '#!/bin/sh' 'touch /run/hook-ran'
+    assert hook_runs marker || return 1
+    assert as_root mv "$directory/marker" "$directory/marker.dpkg-old" || return 1
+    assert hook_is_refused marker.dpkg-old || return 1
+    assert as_root ln -s marker.dpkg-old "$directory/marker" || return 1
+    assert hook_is_refused marker || return 1
+    assert as_root mv "$directory/marker.dpkg-old" "$directory/marker" || return 1
+    for path in "$directory/marker" "$directory" /etc/etcd-agent; do
+        assert hook_is_refused_if_etcd_owns marker "$path" || return 1
     done
+    assert as_root chmod g+w "$directory/marker" || return 1
+    assert hook_is_refused marker || return 1
+    assert as_root rm "$directory/marker"
 }
 
-# hook_runs TYPE@NAME: starts the unit as etcd's user, and succeeds if the hook ran.
+# hook_runs NAME: starts the unit of a backup hook as etcd's user, and succeeds if the hook ran.
 hook_runs() {
-    await_job "etcd-agent-$1.service" start
-    await_job "etcd-agent-$1.service" stop
+    await_job "etcd-agent-backup@$1.service" start
+    await_job "etcd-agent-backup@$1.service" stop
     on_host_quietly host1 rm /run/hook-ran
 }
 
 hook_is_refused() { ! hook_runs "$1"; }
 
-# hook_is_refused_if_etcd_owns TYPE@NAME PATH
+# hook_is_refused_if_etcd_owns NAME PATH
 hook_is_refused_if_etcd_owns() { as_root chown etcd "$2" && hook_is_refused "$1" && as_root chown root "$2"; }
 
 # The agent and its children are in the group systemd-journal. Opening "environ" requires the same credentials as
@@ -255,12 +280,17 @@ scenario_agent_cannot_be_traced() {
 scenario_observer_sees_no_logs() {
     local events log_line='environment variable ETCD_NAME'
     expected_down=(host1)
-    write_root_file /etc/etcd-agent/hooks.d/verbose 0700 '#!/bin/sh' "echo $secret"
-    assert add_drop_in host1 etcd.service '[Service]' "Environment=ETCD_ROOT_PASSWORD=$secret" &&
-        assert exits_with 0 ctl host1 restart --allow-outage --hook verbose --settle 0 && assert output_contains "$secret" || return 1
+    # The events of a failed start quote etcd's log.
+    assert exits_with 1 ctl host1 restart --allow-outage --settle 0 -- sh -c "echo ETCD_SNAPSHOT_COUNT=invalid >>$(settings_file)" || return 1
+    log "$output"
     events=/v1/operations/$(api host1 /v1/operations | grep -o '"id":"[^"]*' | head -n 1 | cut -d '"' -f 4)/events
-    assert exits_with 0 http_get as_root "$events" && assert output_contains "$secret" &&
-        assert exits_with 0 http_get as_observer "$events" && assert output_contains verbose && assert output_lacks "$secret" || return 1
+    assert exits_with 0 http_get as_root "$events" || return 1
+    assert output_contains '"output":"etcd: ' || return 1
+    assert exits_with 0 http_get as_observer "$events" || return 1
+    assert output_contains '"output":"(withheld' || return 1
+    assert output_lacks '"output":"etcd: ' || return 1
+    assert remove_setting ETCD_SNAPSHOT_COUNT host1 || return 1
+    assert await_idle_cluster || return 1
 
     # etcd logs the unknown variable, and then exits because of the invalid one.
     assert add_drop_in host1 etcd.service '[Service]' "Environment=ETCD_ROOT_PASSWORD=$secret ETCD_SNAPSHOT_COUNT=invalid" Restart=no || return 1
@@ -268,7 +298,7 @@ scenario_observer_sees_no_logs() {
     assert exits_with 1 ctl host1 diagnose --timeout 60s -o json && assert output_contains "$log_line" && assert output_lacks "$secret" &&
         assert exits_with 1 as_observer etcd-agentctl diagnose --timeout 60s -o json &&
         assert output_lacks "$log_line" && assert output_lacks "$secret" &&
-        assert as_root rm /etc/etcd-agent/hooks.d/verbose && remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd
+        remove_drop_ins host1 etcd.service && assert as_root systemctl start etcd
 }
 
 # Without its closing quote, a value includes the next line. etcd quotes the URL, and the agent the paths.
