@@ -199,7 +199,7 @@ guard: $(native) promtool
 guard-five: $(native) promtool
 	$(job) hosts 30 host_tests 1650 --etcd 3.5 --hosts 5 guard_serializes_restarts
 procedures: $(native)
-	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite procedures
+	$(job) hosts 28 host_tests 450 --etcd 3.5 --suite procedures
 advice: $(native) etcd-3.6 promtool
 	$(job) hosts 45 host_tests 450 --etcd 3.5 --suite advice
 incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
@@ -208,11 +208,11 @@ evidence: $(native) etcd-3.4 etcd-3.5 etcd-3.6 promtool
 	$(job) hosts 40 host_tests 450 --etcd 3.5 --suite evidence
 causes: $(native) image-tools etcd-3.6
 	$(job) hosts 25 host_tests 450 --etcd 3.6 --suite causes
-quiet: $(native) etcd-3.5.37 etcd-3.6
+quiet: $(native) image-tools etcd-3.5.37 etcd-3.6
 	$(job) hosts 40 host_tests 1500 --etcd 3.5.37 --suite quiet
 security: $(native)
-	$(job) hosts 10 host_tests 300 --hosts 1 --suite security
-upgrade: $(native) etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7
+	$(job) hosts 13 host_tests 300 --hosts 1 --suite security
+upgrade: $(native) image-tools etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7
 	$(job) hosts 30 host_tests 450 --suite upgrade
 membership-3.4 membership-3.7: membership-%: $(native) etcd-%
 	$(job) hosts 25 host_tests 600 --etcd $* --hosts 1 --suite membership
@@ -221,7 +221,7 @@ package-hosts: $(native) image-tools
 ansible: $(native) image-tools
 	$(job) hosts 30 host_tests 1500 --suite ansible
 remote: $(native) image-tools
-	$(job) hosts 35 host_tests 900 --etcd 3.5 --suite remote
+	$(job) hosts 42 host_tests 900 --etcd 3.5 --suite remote
 maintenance: $(native) image-tools
 	$(job) hosts 40 host_tests 900 --etcd 3.5 --suite maintenance
 disturbances: $(native) image-tools

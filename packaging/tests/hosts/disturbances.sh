@@ -23,7 +23,7 @@ scenario_disturbance_service_is_gone() {
 
     # The command breaks the service, which then fails some seconds after each start.
     assert start_neighbor always host3 || return 1
-    assert exits_with 1 on_admin etcd-agentctl --host ssh://host1,ssh://host3 restart --settle 0 -- sh -c \
+    assert exits_with 1 on_admin etcd-agentctl --host ssh://host1,ssh://host3 rolling-restart --yes --settle 0 -- sh -c \
         'sed -i "s/^ExecStart=.*/ExecStart=timeout 3 sleep 9/; s/^Restart=.*/Restart=no/" "$1" && systemctl daemon-reload && systemctl --no-block restart neighbor' \
         sh /etc/systemd/system/neighbor.service || return 1
     log "$output"
@@ -60,7 +60,7 @@ scenario_disturbance_service_pauses_rollout() {
 }
 
 scenario_disturbance_shutdown_is_scheduled() {
-    local restart="etcd-agentctl --host $sudo_hosts restart --settle 0"
+    local restart="etcd-agentctl --host $sudo_hosts rolling-restart --yes --settle 0"
     expected_down=(host2)
     assert create_operator || return 1
     assert make_leader host1 || return 1
@@ -70,6 +70,7 @@ scenario_disturbance_shutdown_is_scheduled() {
     assert output_contains '--reboot' || return 1
     assert member_is_healthy host2 || return 1
     assert on_host host2 shutdown -c || return 1
+    assert await_idle_cluster || return 1
 
     # Until the boot, the member keeps the others from stopping.
     assert exits_with 1 on_admin sh -c "$restart -- shutdown -r" || return 1
@@ -94,7 +95,7 @@ scenario_disturbance_command_goes_on_in_background() {
 
     assert create_operator || return 1
     assert make_leader host1 || return 1
-    run_in_background on_admin etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- \
+    run_in_background on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 -- \
         sh -c '[ "$MEMBER_NAME" = host2 ] || exit 9; nohup sh -c "sleep 15; systemctl reboot" >/dev/null 2>&1 &'
     assert await_shutdown host2 || return 1
     assert exits_with 3 ctl host3 restart --dry-run || return 1

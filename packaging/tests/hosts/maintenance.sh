@@ -3,18 +3,15 @@
 # Sourced after remote.sh, whose conventions apply. Needs three hosts.
 # shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
 
-patch_day="etcd-agentctl --host $sudo_hosts restart --settle 0 --reboot"
+patch_day="etcd-agentctl --host $sudo_hosts rolling-restart --settle 0 --reboot"
 
-scenario_maintenance_hook_outlasts_neighbor() {
+scenario_maintenance_command_outlasts_neighbor() {
     local name
     expected_down=("${cluster_hosts[@]}")
-    assert for_each_host install_cluster_key || return 1
+    assert create_operator || return 1
     assert for_each_host start_neighbor always || return 1
-    for name in "${cluster_hosts[@]}"; do
-        printf '%s\n' '#!/bin/sh' 'until systemctl -q is-active etcd; do sleep 0.2; done' 'echo ETCD_MAX_TXN_OPS=300 >>/etc/default/etcd' |
-            on_host "$name" install -m 0755 /dev/stdin /etc/etcd-agent/hooks.d/tune
-    done
-    assert exits_with 0 ctl host1 rolling-restart -y --settle 0 --hook tune || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 -- \
+        sh -c 'until systemctl -q is-active etcd; do sleep 0.2; done; echo ETCD_MAX_TXN_OPS=300 >>/etc/default/etcd' || return 1
     log "$output"
     for name in "${cluster_hosts[@]}"; do
         assert on_host "$name" grep -qz MAX_TXN_OPS=300 "/proc/$(main_pid "$name" etcd)/environ" || return 1
@@ -91,6 +88,7 @@ scenario_maintenance_reboot_refused() {
     expected_down=(host2)
     assert exits_with 1 on_admin sh -c "$patch_day --yes -- false" || return 1
     log "$output"
+    assert await_idle_cluster || return 1
     assert exits_with 1 on_admin sh -c "$patch_day --yes -- systemctl disable -q etcd" || return 1
     log "$output"
     assert on_host host2 systemctl enable -q etcd || return 1
@@ -182,7 +180,7 @@ scenario_maintenance_host_stays_off() {
     assert exits_with 1 on_admin sh -c "$patch_day --yes" || return 1
     log "$output"
     assert output_contains 'host2 has not returned' || return 1
-    step=$(grep -o 'etcd-agentctl restart .*' <<<"$output")
+    step=$(grep -o 'etcd-agentctl rolling-restart .*' <<<"$output")
     assert exits_with 3 ctl host3 restart --dry-run || return 1
     assert await 60 history_mentions host3 'host2 was not back 10 min after its planned reboot' || return 1
     assert complete_reboot host2 || return 1

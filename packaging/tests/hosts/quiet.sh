@@ -18,8 +18,12 @@ scenario_quiet_busy() {
 
 # Runs last, because etcd cannot be downgraded.
 scenario_quiet_upgrade() {
-    assert start_from "$recent_3_5" && assert provide_archives 3.6 && stays_quiet "$evidence_ids" upgrade_round &&
-        assert all_members_run "$(release 3.6)" && ends_incident
+    assert start_from "$recent_3_5" || return 1
+    assert create_operator || return 1
+    assert provide_archives 3.6 || return 1
+    stays_quiet "$evidence_ids" upgrade_round || return 1
+    assert all_members_run "$(release 3.6)" || return 1
+    ends_incident
 }
 
 evidence_ids='"id":"(diverged|changed|url-mismatch|packet-loss|peer-unreachable|clock-drift|rejected-connections|repeated-warning|failing-requests|differences)"'
@@ -39,7 +43,7 @@ stays_quiet() {
     ! grep -E -m 3 "$1" "$hosts_work/quiet.log" >&2 && [ "$status" = 0 ]
 }
 
-# The setup installs the cluster key host by host, so the agents do differ for a moment.
+# The hosts are set up one after the other, so the agents may differ for a moment.
 agents_agree() {
     local name report
     for name in "${cluster_hosts[@]}"; do
@@ -86,4 +90,13 @@ maintenance_round() {
 }
 
 # The first round upgrades. The later ones find nothing to do.
-upgrade_round() { sleep 30 && assert exits_with 0 upgrade 3.6; }
+upgrade_round() {
+    # The scenario discards the report that has the outages.
+    local expected_down
+    sleep 30
+    if all_members_run "$(release 3.6)"; then
+        assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" upgrade "$(release 3.6)" --yes -- false
+    else
+        assert upgrade_to 3.6
+    fi
+}

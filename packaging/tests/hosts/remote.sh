@@ -34,17 +34,85 @@ scenario_remote_command_through_list() {
     local logins
     assert create_operator && assert make_leader host1 || return 1
     # The rule for dial-stdio grants no command as root. That is found before the first host is stopped.
-    assert exits_with 3 on_admin etcd-agentctl --host ssh://host2,ssh://deploy@host1 restart -- true && log "$output" && assert output_contains 'cannot run on host1' &&
-        assert exits_with 2 on_host host1 env ETCD_AGENTCTL_HOST="$sudo_hosts" etcd-agentctl restart -- true && assert verify_report || return 1
+    assert exits_with 3 on_admin etcd-agentctl --host ssh://host2,ssh://deploy@host1 restart --yes -- true || return 1
+    log "$output"
+    assert output_contains 'Restart refused because of host1. Nothing was stopped.' || return 1
+    assert exits_with 2 on_admin etcd-agentctl --host "$sudo_hosts" restart -- true || return 1
+    assert output_contains 'Cannot ask for confirmation' || return 1
+    assert exits_with 2 on_host host1 env ETCD_AGENTCTL_HOST="$sudo_hosts" etcd-agentctl restart --yes -- true || return 1
+    assert verify_report || return 1
     logins=$(count_logins host2)
-    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- \
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" restart --yes --settle 0 -- \
         sh -c 'echo "<$MEMBER_NAME,$(hostname),$(systemctl is-active etcd)>"; eval "$1"' sh "$reinstall" && log "$output" &&
         assert [ "$(grep -x '<host.*>' <<<"$output" | xargs)" = '<host2,host2,inactive> <host3,host3,inactive> <host1,host1,inactive>' ] &&
         assert [ "$(count_logins host2)" = $((logins + 1)) ] && assert await 10 is_logged_out &&
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" && assert make_leader host1 || return 1
     expected_down=(host2)
-    assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- sh -c 'exit 3' && log "$output" && assert output_contains 'failed with exit status 3' &&
+    assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" restart --yes --settle 0 -- sh -c 'exit 3' && log "$output" && assert output_contains 'failed with exit status 3' &&
         assert output_contains "--host $sudo_hosts -- sh -c 'exit 3'" && assert member_is_healthy host2
+}
+
+scenario_remote_suggested_list_works() {
+    local name step
+    expected_down=("${cluster_hosts[@]}")
+    assert create_operator || return 1
+    assert make_leader host1 || return 1
+    assert exits_with 2 ctl host1 rolling-restart --reason x -- sh -c 'echo "$MEMBER_NAME" >/run/pasted' || return 1
+    log "$output"
+    assert output_contains '--reason x --host ssh://host1,ssh://host2,ssh://host3 -- ' || return 1
+    step=$(grep -o 'etcd-agentctl rolling-restart .* -- .*' <<<"$output")
+    assert verify_report || return 1
+
+    run_on_terminal "$admin_host" "$step" || return 1
+    assert output_contains 'Restart host2, host3, host1, one at a time?' || return 1
+    assert output_contains '3 of 3 hosts are done' || return 1
+    for name in "${cluster_hosts[@]}"; do assert on_host "$name" grep -qx "$name" /run/pasted || return 1; done
+}
+
+# With a command, the client goes through the list. Without one, the agents run a rollout.
+scenario_remote_partial_list() {
+    local hosts=ssh://ops@host2,ssh://ops@host3
+    expected_down=(host2 host3)
+    assert create_operator || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host "$hosts" rolling-restart --yes --settle 0 -- true || return 1
+    log "$output"
+    assert output_contains 'host1 is left out, because --host does not list it.' || return 1
+    assert output_contains '2 of 2 hosts are done' || return 1
+    assert await_idle_cluster || return 1
+    assert verify_report host2 host3 || return 1
+
+    assert exits_with 0 on_admin etcd-agentctl --host "$hosts" restart --yes --settle 0 || return 1
+    log "$output"
+    assert output_contains 'host1 is left out.'
+}
+
+# A controller has a certificate but no login, so it does its work between a stop and a start.
+scenario_remote_controller_over_tls() {
+    local ssl=/etc/ssl/etcd/ssl
+    local controller=(on_admin etcd-agentctl --host host2:2390 --cacert /root/tls/ca.pem --cert /root/tls/client.pem --key /root/tls/client-key.pem)
+    expected_down=(host2)
+    assert create_operator || return 1
+    assert install -D -m 0600 -t "$(host_root "$admin_host")/root/tls" "$ca_directory"/{ca,client,client-key}.pem || return 1
+    assert restart_agent_with host2 "Environment=ETCD_AGENT_LISTEN=$(host_address host2):2390 ETCD_AGENT_LISTEN_CACERT=$ssl/ca.pem" \
+        "Environment=ETCD_AGENT_LISTEN_CERT=$ssl/member-host2.pem ETCD_AGENT_LISTEN_KEY=$ssl/member-host2-key.pem" \
+        Environment=ETCD_AGENT_REMOTE_OPERATE=cn:client || return 1
+    assert await_idle_cluster || return 1
+
+    assert exits_with 2 "${controller[@]}" restart -- true || return 1
+    log "$output"
+    assert output_contains 'A command needs a login over SSH' || return 1
+    assert exits_with 2 "${controller[@]}" restart --reboot --yes || return 1
+    assert output_contains 'A reboot needs a login over SSH' || return 1
+    assert verify_report || return 1
+
+    assert exits_with 0 "${controller[@]}" stop --reason 'new disk' || return 1
+    assert etcd_is_inactive host2 || return 1
+    assert exits_with 3 ctl host3 restart || return 1
+    assert output_contains no-other-disruption || return 1
+    assert exits_with 0 "${controller[@]}" start --settle 0 || return 1
+    assert member_is_healthy host2 || return 1
+    assert await_idle_cluster || return 1
+    assert restart_agent_with host2
 }
 
 # A service with Requires= restarts while the command runs, and so starts etcd before the command has changed a setting.
@@ -75,15 +143,15 @@ scenario_remote_command_interrupted() {
         assert [ "$exit_status" = 130 ] && assert output_contains 'was started and is healthy' && assert await_idle_cluster || return 1
 
     # On a terminal, Ctrl-C reaches the command on the other host.
-    assert exits_with 1 press_ctrl_c_when_running "etcd-agentctl --host $sudo_hosts restart -- sh -c '$wait'" && log "$output" &&
+    assert exits_with 1 press_ctrl_c_when_running "etcd-agentctl --host $sudo_hosts rolling-restart --yes -- sh -c '$wait'" && log "$output" &&
         assert output_contains 'was started and is healthy' && assert await_idle_cluster || return 1
 
     # Without one, the caller gets an answer while the command still runs, and the host goes on by itself.
-    start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" restart -- sh -c "$hold" && signal_job INT '^running' && assert [ "$exit_status" = 130 ] &&
+    start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" rolling-restart --yes -- sh -c "$hold" && signal_job INT '^running' && assert [ "$exit_status" = 130 ] &&
         assert output_contains 'starts etcd by itself' && assert await 10 is_logged_out && assert on_host host2 touch /run/release && assert await_idle_cluster || return 1
 
     # The workstation is turned off, while sudo has a terminal.
-    start_job "$admin_host" env TERM=xterm script -qec "etcd-agentctl --host $sudo_hosts restart -- sh -c '$hold'" /dev/null && assert await 60 job_has_printed '^running' &&
+    start_job "$admin_host" env TERM=xterm script -qec "etcd-agentctl --host $sudo_hosts rolling-restart --yes -- sh -c '$hold'" /dev/null && assert await 60 job_has_printed '^running' &&
         assert on_admin sh -c 'pkill -KILL -x ssh; rm -rf /tmp/ssh[0-9]*' && wait_for_background && assert on_host host2 touch /run/release && assert await_idle_cluster || return 1
 
     # The caller's own session is dropped. When its shell exits, the command gets SIGHUP too.
@@ -110,7 +178,7 @@ scenario_remote_command_survives_signal() {
     assert create_operator || return 1
     assert make_leader host1 || return 1
     for target in alone ''; do
-        start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" restart --settle 0 -- sh -c "$script"
+        start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 -- sh -c "$script"
         send_signal TERM '^running' ${target:+"$target"} || return 1
         if [ -n "$target" ]; then
             assert await 20 job_has_printed Interrupted || return 1
@@ -129,12 +197,13 @@ scenario_remote_command_survives_signal() {
 }
 
 scenario_remote_input_reaches_every_host() {
-    local name restart="etcd-agentctl --host $sudo_hosts restart --settle 0"
+    local name restart="etcd-agentctl --host $sudo_hosts rolling-restart --yes --settle 0"
     expected_down=("${cluster_hosts[@]}")
     assert create_operator || return 1
     assert exits_with 0 on_admin sh -c "echo patched | $restart -- tee /run/input" || return 1
     for name in "${cluster_hosts[@]}"; do assert on_host "$name" grep -qx patched /run/input || return 1; done
 
+    assert await_idle_cluster || return 1
     assert exits_with 1 on_admin sh -c "echo false | $restart -- sh" || return 1
     log "$output"
     assert output_contains "with its input and --host $sudo_hosts" || return 1
@@ -202,27 +271,55 @@ scenario_remote_json_is_one_document() {
     local document
     expected_down=("${cluster_hosts[@]}")
     assert create_operator || return 1
-    document=$(on_admin etcd-agentctl --host "$sudo_hosts" -o json restart --settle 0 -- echo patched) || fail "$document" || return 1
+    document=$(on_admin etcd-agentctl --host "$sudo_hosts" -o json rolling-restart --yes --settle 0 -- echo patched) || fail "$document" || return 1
     assert [ "$(json_value '*sorted(part["host"] + "=" + part["result"]["state"] for part in document["hosts"])' <<<"$document")" = \
         'host1=succeeded host2=succeeded host3=succeeded' ] || return 1
     assert await_idle_cluster || return 1
     assert make_leader host1 || return 1
-    document=$(on_admin etcd-agentctl --host "$sudo_hosts" -o json restart --settle 0 -- sh -c 'echo broken; exit 3')
+    document=$(on_admin etcd-agentctl --host "$sudo_hosts" -o json rolling-restart --yes --settle 0 -- sh -c 'echo broken; exit 3')
     assert [ "$(json_value 'document["hosts"][0]["problem"]["detail"]' <<<"$document")" = 'The command failed with exit status 3.' ] || return 1
     document=$(on_host host2 etcd-agentctl -o json restart --settle 0 -- sh -c 'echo broken; exit 3' </dev/null)
     assert [ "$(json_value 'document["problem"]["detail"]' <<<"$document")" = 'The command failed with exit status 3.' ]
 }
 
-scenario_remote_hook_fails() {
-    local name
-    assert create_operator && assert for_each_host install_cluster_key && assert make_leader host1 && expected_down=("$(first_follower)") || return 1
-    for name in "${cluster_hosts[@]}"; do
-        [ "$name" != host3 ] || { assert exits_with 3 ctl host1 rolling-restart --hook patch --dry-run && assert output_contains 'host3: '; } || return 1
-        on_host "$name" install -m 0755 /dev/stdin /etc/etcd-agent/hooks.d/patch <<<$'#!/bin/sh\necho no such mirror >&2; exit 1'
-    done
-    assert exits_with 1 remotely rolling-restart --hook patch --yes && log "$output" && assert output_contains 'patch: no such mirror' &&
-        assert exits_with 0 remotely history --last-failed && assert output_contains 'patch: no such mirror' &&
-        assert exits_with 0 remotely rollout abort
+# host1 is the leader, and so the last host.
+scenario_remote_command_is_missing_or_fails() {
+    local name patch=(on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 -- /usr/local/bin/patch-host)
+    local script=$'#!/bin/sh\necho no such mirror >&2; exit 1'
+    assert create_operator || return 1
+    assert make_leader host1 || return 1
+    for name in host2 host3; do on_host "$name" install -m 0755 /dev/stdin /usr/local/bin/patch-host <<<"$script"; done
+    assert exits_with 3 "${patch[@]}" || return 1
+    log "$output"
+    assert output_contains 'Restart refused because of host1. Nothing was stopped.' || return 1
+    assert output_contains 'Command not found: /usr/local/bin/patch-host' || return 1
+    assert verify_report || return 1
+
+    expected_down=(host2)
+    on_host host1 install -m 0755 /dev/stdin /usr/local/bin/patch-host <<<"$script"
+    assert exits_with 1 "${patch[@]}" || return 1
+    log "$output"
+    assert output_contains 'no such mirror' || return 1
+    assert output_contains '0 of 3 hosts are done' || return 1
+    assert exits_with 0 remotely history --last-failed || return 1
+    log "$output"
+    assert output_contains 'restart with patch-host failed'
+}
+
+# The neighbor stops with etcd, and does not come back.
+scenario_remote_rollout_pauses() {
+    local first
+    assert create_operator || return 1
+    assert make_leader host1 || return 1
+    first=$(first_follower)
+    expected_down=("$first")
+    assert start_neighbor no "$first" || return 1
+    assert exits_with 1 remotely rolling-restart --yes --settle 0 || return 1
+    log "$output"
+    assert output_contains "neighbor.service ran on $first" || return 1
+    assert exits_with 0 remotely history --last-failed || return 1
+    assert output_contains "neighbor.service ran on $first" || return 1
+    assert exits_with 0 remotely rollout abort
 }
 
 # Each mistake is made, predicted and repaired within seconds, long before the periodic preflight would notice it.
@@ -239,11 +336,12 @@ scenario_remote_dry_run_predicts_rollout() {
     assert rollout_would_pause 'quota-backend-bytes' --if-required || return 1
     assert exits_with 3 ctl host1 rolling-restart --yes || return 1
     log "$output"
-    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" restart --dry-run -- true || return 1
+    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --dry-run -- true || return 1
     log "$output"
-    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" restart -- true || return 1
+    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes -- true || return 1
     log "$output"
-    assert output_contains 'Restart refused because of host2' || return 1
+    assert output_contains 'Restart refused. Nothing was stopped.' || return 1
+    assert output_contains 'host2: ' || return 1
     assert exits_with 0 ctl host2 rolling-restart --members host1,host3 --dry-run || return 1
     assert on_host host2 sed -i /QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd || return 1
 

@@ -51,6 +51,8 @@ scenarios_needing_tools() {
     scenarios_in causes.sh
     scenarios_in runbook.sh
     scenarios_in release.sh
+    scenarios_in quiet.sh
+    scenarios_in upgrade.sh
 }
 
 # The last scenario removes the agents.
@@ -64,11 +66,9 @@ all_scenarios() {
     scenarios_in advice.sh
     scenarios_in incidents.sh
     scenarios_in evidence.sh
-    scenarios_in quiet.sh
     scenarios_in guard.sh
     scenarios_in membership.sh
     scenarios_needing_tools
-    scenarios_in upgrade.sh
     scenarios_in procedures.sh
     scenarios_in patroni.sh
     scenarios_in platforms.sh
