@@ -1,8 +1,66 @@
 # shellcheck shell=bash
 # Host scenarios for guarantee S10: a procedure that works without the agent also works with it. Each procedure is a
 # playbook that knows nothing of the agent, and compare_procedure runs it twice. Needs three hosts. The conventions of
-# scenarios.sh apply only to the rolling restart that ends each scenario.
+# scenarios.sh apply only to the timer's scenario, and to the rolling restart that ends each of the others.
 # shellcheck disable=SC2016,SC2034,SC2154 # steps are expanded on the test hosts; variables are shared with test.sh
+
+# --- The defragmentation timer ---------------------------------------------------------------------
+
+# Runs first, while the units are as the package has left them.
+scenario_defragment_timer() {
+    local name since=$EPOCHSECONDS rollout
+    for name in "${cluster_hosts[@]}"; do
+        assert [ "$(on_host "$name" systemctl is-enabled etcd-agent-defragment.timer)" = disabled ] || return 1
+        assert exits_with 3 on_host "$name" systemctl is-active etcd-agent-defragment.timer || return 1
+        assert on_host "$name" systemctl enable -q --now etcd-agent-defragment.timer || return 1
+        assert on_host "$name" systemctl -q is-active etcd-agent-defragment.timer || return 1
+        assert [ "$(on_host "$name" systemctl show -P Triggers etcd-agent-defragment.timer)" = etcd-agent-defragment.service ] || return 1
+    done
+
+    assert fill_wal 150 || return 1
+    assert compact_history || return 1
+    for name in "${cluster_hosts[@]}"; do assert await 120 has_unused_mib "$name" 100 || return 1; done
+    assert await_idle_cluster || return 1
+    assert for_each_host run_defragment_service || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert [ "$(count_defragmentations "$name" "$since")" = 1 ] || return 1
+        assert [ "$(status_field "$name" dbSize)" -lt $((50 << 20)) ] || return 1
+    done
+    assert await_idle_cluster || return 1
+    assert rollout_is host1 succeeded || return 1
+
+    rollout=$(current_rollout_id)
+    assert for_each_host run_defragment_service || return 1
+    assert [ "$(current_rollout_id)" = "$rollout" ] || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert [ "$(count_defragmentations "$name" "$since")" = 1 ] || return 1
+        assert await 20 on_host_quietly "$name" sh -c 'journalctl -t etcd-agent-defragment | grep "No member requires a defragmentation"' || return 1
+        assert on_host "$name" systemctl disable -q --now etcd-agent-defragment.timer || return 1
+    done
+}
+
+# has_unused_mib HOST MIB
+has_unused_mib() {
+    local size used
+    size=$(status_field "$1" dbSize)
+    used=$(status_field "$1" dbSizeInUse)
+    [ -n "$size" ] && [ -n "$used" ] && [ $((size - used)) -gt $(($2 << 20)) ]
+}
+
+# Waits for the end of the service. A start that is skipped for an unmet condition would succeed too.
+run_defragment_service() {
+    on_host "$1" systemctl start etcd-agent-defragment.service ||
+        fail "the service has failed on $1: $(on_host "$1" journalctl -u etcd-agent-defragment -n 30 --no-pager)" || return 1
+    assert [ "$(on_host "$1" systemctl show -P ConditionResult etcd-agent-defragment.service)" = yes ]
+}
+
+# count_defragmentations HOST UNIX_TIME: asks etcd's own log.
+count_defragmentations() {
+    on_host "$1" journalctl --sync
+    on_host "$1" journalctl -u etcd -o cat --since "@$2" | grep -c 'starting defragment'
+}
+
+current_rollout_id() { api host1 /v1/rollouts/current | grep -oE '[0-9]{8}-[0-9]{6}-[0-9a-f]{8}' | head -n 1; }
 
 # --- Procedures ------------------------------------------------------------------------------------
 
