@@ -178,7 +178,7 @@ public record HealthReports(
     private List<NextStep> remedy(Concern concern, ClusterView view) {
         Optional<LocalMember> settings = agentProblems.identity().settings();
         if (concern.id() == DiagnosisId.MIXED_VERSIONS) {
-            return spelling.spell(FindingSteps.alignVersions(view, settings));
+            return spelling.spell(FindingSteps.alignVersions(view, spelling.supervisor(), settings));
         }
         return concern.finding()
                 .filter(finding -> concern.rank().harm() == Harm.NONE)

@@ -63,15 +63,16 @@ public final class FindingSteps {
     /**
      * Returns the step for a downgrade that is still enabled, or for members of different versions, if there is either.
      */
-    public static List<Step> alignVersions(ClusterView cluster, Optional<LocalMember> config) {
+    public static List<Step> alignVersions(ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
         if (cluster.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
             return List.of(Step.here(
                             "Unless the members are being downgraded",
                             EtcdctlCommand.of(cluster, config).with("downgrade", "cancel"))
                     .optional());
         }
+        String guide = supervisor == Supervisor.KUBELET ? Guides.KUBEADM : Guides.UPGRADE;
         return cluster.statuses().map(MemberStatus::version).distinct().count() > 1
-                ? List.of(Step.manual("To bring all members to one version, follow " + Guides.UPGRADE)
+                ? List.of(Step.manual("To bring all members to one version, follow " + guide)
                         .optional())
                 : List.of();
     }

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.observation.cluster.ConfigItem;
 import io.etcdagent.daemon.spelling.Guides;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Step;
@@ -124,7 +125,7 @@ final class PastedStepsTest {
     @Test
     void mixedVersions_kubeadm_linksToGuideInsteadOfUpgrade() {
         List<Step> steps = FindingSteps.alignVersions(
-                ClusterFixture.of(3).version(2, "3.6.1").cluster(), Optional.empty());
+                ClusterFixture.of(3).version(2, "3.6.1").cluster(), Supervisor.KUBELET, Optional.empty());
 
         assertEquals(
                 "To bring all members to one version, follow " + Guides.KUBEADM,
