@@ -39,7 +39,7 @@ info:
     `observe`. Over TLS, the role is determined by the names in the client certificate (ETCD_AGENT_REMOTE_OBSERVE,
     _INSPECT, _OPERATE). Unlisted clients have no role.
 
-    Lines from etcd's log and the output of hooks require `inspect`. They appear only in a diagnosis (`evidence`, `line`
+    Lines from etcd's log require `inspect`. They appear only in a diagnosis (`evidence`, `line`
     and `logTail`) and in the `output` of an operation event. With `observe`, these fields contain a note that the text
     was withheld. A rollout contains neither, because etcd's clients can read it.
 
@@ -316,8 +316,8 @@ paths:
             schema: { $ref: "#/components/schemas/OperationRequest" }
             examples:
               restart: { value: { kind: restart, reason: new settings, settleSeconds: 5 } }
-              restartWithHook: { value: { kind: restart, reason: security updates, hook: patch-host } }
-              reboot: { value: { kind: restart, reason: new kernel, hook: reboot } }
+              stopForCommand: { value: { kind: stop-for-command, reason: security updates, program: apt-get, requestId: patch-1 } }
+              stopForUpgrade: { value: { kind: stop-for-upgrade, targetVersion: 3.6.17, requestId: upgrade-1 } }
               dryRun: { value: { kind: restart, dryRun: true } }
               overrideSoftGate: { value: { kind: restart, reason: urgent certificate rotation, overrides: [settled] } }
               stop: { value: { kind: stop, reason: disk replacement } }
@@ -405,12 +405,15 @@ paths:
     post:
       operationId: startRollout
       x-role: operate
-      summary: Restart, upgrade or defragment the cluster members one at a time
+      summary: Restart or defragment the cluster members one at a time
       description: |
         Returns once the gates are checked, which can take a minute: every host whose member is to be restarted runs its
         preflight. Refused while another rollout is running or paused. A dry run returns the plan in state planned,
         whether or not the gates pass. The plan has one failed gate for each finding, so a name can occur more than
         once. Takes no query parameters.
+
+        A defragmentation with `ifRequired` is returned as succeeded, and is not stored, if no member requires one. If such
+        a rollout is running already, the response is that rollout.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -421,9 +424,8 @@ paths:
             examples:
               restartAll: { value: { } }
               restartSome: { value: { reason: new settings, members: [etcd-1, 9bf1b35fc7761a23], settleSeconds: 5 } }
-              rebootAtNight: { value: { hook: reboot-if-required, window: "Sat 02:00-05:00", reason: security updates } }
-              upgrade: { value: { kind: upgrade, targetVersion: 3.6.17, hook: install-etcd-archive } }
               defragmentAll: { value: { kind: defragment } }
+              defragmentIfRequired: { value: { kind: defragment, ifRequired: true } }
               dryRun: { value: { dryRun: true } }
       responses:
         "202":
@@ -497,8 +499,8 @@ paths:
       summary: Resume a paused rollout
       description: |
         Failed members are retried. When retrying this request after a lost response, set `pausedSince` to avoid
-        resuming a later pause caused by a new failure. A rollout with a hook is refused with 409 unless this agent's
-        cluster key authenticates it. A rolling restart is refused with 409 if the preflight of a member that is yet to
+        resuming a later pause caused by a new failure.
+        A rolling restart is refused with 409 if the preflight of a member that is yet to
         be restarted fails, which can take 20 seconds to find out. Takes no query parameters.
       requestBody:
         required: true
@@ -936,7 +938,7 @@ components:
             - host-list: all hosts in one `--host`, and nothing else. The target has a placeholder.
           type: string
         actions:
-          description: The parts of the command, each of which runs only if the previous one has succeeded. Absent in some steps that another agent has passed on through etcd.
+          description: The parts of the command, each of which runs only if the previous one has succeeded.
           type: array
           items: { $ref: "#/components/schemas/ActionView" }
 
@@ -1024,15 +1026,17 @@ components:
         The phases of an operation, in execution order. A defragmentation runs defragment instead of rescue-timer through
         start. clear-alarm runs check, record, compact, defragment and cleanup. remove, add, bootstrap, move-aside,
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
-        cleanup. leave runs remove and move-aside. Only a recovery by version 0.4.0 has the phase snapshot.
+        cleanup. leave runs remove and move-aside.
       type: string
-      x-extensible-enum: [queue, check, move-leader, snapshot, record, compact, defragment, rescue-timer, stop, hook, stopped, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
+      x-extensible-enum: [queue, check, move-leader, record, compact, defragment, rescue-timer, stop, stopped, remove, add, bootstrap, move-aside, start, catch-up, promote, verify, compare, cleanup]
 
     OperationKind:
       description: |
         - restart: stop etcd, start it and wait until it has caught up.
         - stop: stop etcd and keep it down until the next start.
         - stop-for-command: like stop, with the gates of a restart. A boot of the host ends it too.
+        - stop-for-upgrade: like stop-for-command, before the caller installs `targetVersion`, with further gates. Skipped if the member
+          runs that version. The start with the same `requestId` fails unless it runs afterward.
         - stop-for-reboot: like stop-for-command, before the caller reboots the host. Refused unless etcd and the agent start at boot.
           After the boot, the operation gets a second result, in the phase cleanup.
         - start: start etcd after a stop and wait until it has caught up.
@@ -1054,7 +1058,7 @@ components:
         - leave: remove the local member from the cluster, stop etcd and move its data aside.
         - remove: remove another member, which must be dead, from the cluster.
       type: string
-      x-extensible-enum: [restart, stop, stop-for-command, stop-for-reboot, start, reboot-lock, guard, defragment, recover, rebuild, restore, check-join, prepare-rebuild, stop-for-rebuild, release, clear-alarm, join, leave, remove]
+      x-extensible-enum: [restart, stop, stop-for-command, stop-for-upgrade, stop-for-reboot, start, reboot-lock, guard, defragment, recover, rebuild, restore, check-join, prepare-rebuild, stop-for-rebuild, release, clear-alarm, join, leave, remove]
 
     OperationState:
       description: |
@@ -1072,7 +1076,7 @@ components:
         - running: the agents are executing the rollout.
         - paused: paused on request, by a member failure or by a missing agent. No further member is stopped.
         - succeeded: every member was completed and verified, or skipped.
-        - failed: cannot be completed, as when an upgrade does not raise the cluster version.
+        - failed: cannot be completed, and there is nothing to resume.
         - aborted: aborted on request.
       type: string
       x-extensible-enum: [planned, running, paused, succeeded, failed, aborted]
@@ -1080,7 +1084,7 @@ components:
     RolloutKind:
       description: The operation to run on each member. See OperationKind.
       type: string
-      x-extensible-enum: [restart, defragment, upgrade]
+      x-extensible-enum: [restart, defragment]
 
     RolloutMemberState:
       description: |
@@ -1347,11 +1351,9 @@ components:
         - nospace-active
         - all-members-healthy
         - all-agents-running
-        - hook-runnable
-        - cluster-key
         - no-other-rollout
         - upgrade-path
-        - all-hosts-checked
+        - upgrade-checked
         - settings-supported
         - no-v2-data
         - stored-members
@@ -1491,9 +1493,6 @@ components:
         host: { type: string }
         agentVersion: { type: string }
         since: { type: string, format: date-time }
-        clusterKeyId:
-          type: string
-          description: The fingerprint of the agent's cluster key. Absent if the agent has no usable key.
         settings:
           type: object
           additionalProperties: { type: string }
@@ -1515,20 +1514,13 @@ components:
       properties:
         kind: { $ref: "#/components/schemas/OperationKind" }
         reason: { type: string, maxLength: 500, description: A one-line reason that is shown to other operators. }
-        hook:
-          type: string
-          pattern: "^[a-z0-9][a-z0-9._-]*$"
-          description: |
-            The name of a hook to run while etcd is down. The hook reboot reboots the host if root has allowed it, and
-            the operation succeeds once the host and the member are back. With reboot-if-required, nothing is done on a
-            host that does not need a reboot.
         ifRequired:
           type: boolean
           default: false
           description: |
             Skip the restart unless etcd's binary, settings or CA files have changed since it started. The operation
-            fails if that cannot be determined. Valid only for a restart without a hook, and for stop-for-reboot, which is
-            then skipped unless the host requires a reboot.
+            fails if that cannot be determined. A stop-for-reboot is skipped unless the host requires a reboot, and a
+            defragmentation unless it would free half of the file and 100 MiB. Not valid for other kinds.
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously. Defaults to 2. }
         dryRun: { type: boolean, default: false, description: Only check the gates. }
         allowOutage: { type: boolean, default: false, description: Accept an outage of a one- or two-member cluster. }
@@ -1555,7 +1547,7 @@ components:
         requestId: { type: string, pattern: "^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$", description: "The caller's ID for operations that belong together. A start or a stop-for-reboot continues the stop with the same ID." }
         member: { type: string, maxLength: 500, description: "The name or hexadecimal ID of a member. Required for remove. For join, the member to replace, which must not be a serving voter. For stop-for-rebuild, the source." }
         endpoint: { type: string, maxLength: 268, description: "Required for join. The client URL of a voter of the cluster to join." }
-        targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: The etcd release that the hook is to install. It is passed as the hook's argument. }
+        targetVersion: { type: string, pattern: "^[1-9]([.][0-9]+){2}$", description: Required for stop-for-upgrade. The etcd release that the caller is going to install. }
 
     BackupRequest:
       type: object
@@ -1612,6 +1604,7 @@ components:
           $ref: "#/components/schemas/OperationState"
           description: One of running, succeeded or failed.
         message: { type: string, description: "The progress while the task is running, and then its result." }
+        file: { type: string, description: "The name of the backup, once it has been created and verified." }
 
     AlarmsView:
       type: object
@@ -1718,7 +1711,7 @@ components:
         skipped: { type: boolean, description: Whether the operation succeeded because it had nothing to do. }
         source: { $ref: "#/components/schemas/SourceView", description: Set by the dry run of a rebuild. }
         requestId: { type: string, description: The ID that the caller has given to the request. }
-        subject: { type: string, description: "The hook, the program, the backup or the other member that the request names." }
+        subject: { type: string, description: "The program, the version, the backup or the other member that the request names." }
         failure: { type: string, description: As in the request. }
         repetition: { $ref: "#/components/schemas/Repetition", description: Set if this operation also stands for earlier attempts. }
         stoppedServices:
@@ -1786,7 +1779,7 @@ components:
     RequestKind:
       description: What an operator has asked for.
       type: string
-      x-extensible-enum: [start, stop, stop-and-start, guarded-restart, guarded-reboot, restart, reboot, defragment, clear-alarm, leave, remove, recover, join, rebuild, restore, rolling-restart, rolling-reboot, rolling-defragment, upgrade]
+      x-extensible-enum: [start, stop, stop-and-start, guarded-restart, guarded-reboot, restart, reboot, upgrade, defragment, clear-alarm, leave, remove, recover, join, rebuild, restore, rolling-restart, rolling-reboot, rolling-defragment]
 
     RequestOutcome:
       description: "`undone`: the changes were taken back. `unfinished`: the client has not carried out the rest, or not yet."
@@ -1800,7 +1793,7 @@ components:
       properties:
         id: { type: string, description: "That of the rollout, the `requestId`, or else that of the first operation." }
         kind: { $ref: "#/components/schemas/RequestKind" }
-        subject: { type: string, description: "The hook, the program, the backup, the version or the other member that the request names." }
+        subject: { type: string, description: "The program, the backup, the version or the other member that the request names." }
         outcome: { $ref: "#/components/schemas/RequestOutcome" }
         reason: { type: string }
         requestedBy: { type: string }
@@ -1902,7 +1895,7 @@ components:
         time: { type: string, format: date-time }
         elapsedMillis: { type: integer, format: int64, description: Milliseconds since the operation started. }
         operation: { $ref: "#/components/schemas/OperationView" }
-        output: { type: string, description: "A line that a hook or etcd has written, prefixed with its source. Withheld without the inspect role." }
+        output: { type: string, description: "A line that etcd has written, prefixed with its source. Withheld without the inspect role." }
         minor: { type: boolean, description: "Whether the message is of interest only until the next one, unlike a warning." }
 
     RolloutRequest:
@@ -1911,32 +1904,14 @@ components:
       properties:
         kind: { $ref: "#/components/schemas/RolloutKind", description: The operation to run on each member. Defaults to restart. }
         reason: { type: string, maxLength: 500, description: A one-line reason that is shown to other operators. }
-        hook:
-          type: string
-          pattern: "^[a-z0-9][a-z0-9._-]*$"
-          description: |
-            The name of a hook to run on each node while its etcd is down. Not valid for defragment. The hooks reboot and
-            reboot-if-required reboot the host.
-        ifRequired: { type: boolean, default: false, description: "Skip members whose binary, settings and CA files are unchanged since they started. Valid only for restarts without a hook." }
+        ifRequired: { type: boolean, default: false, description: "Skip members whose binary, settings and CA files are unchanged since they started. For defragment, skip those whose file would not shrink by half and by 100 MiB. A member that refuses is then skipped too, and the rollout ends as failed." }
         overrides: { type: array, items: { type: string }, minItems: 1, maxItems: 1, description: "The soft gates to override on every member. Only preflight is allowed, and not for defragment. Requires a reason." }
         settleSeconds: { type: number, format: double, minimum: 0, maximum: 3600, description: How long the start gates must pass continuously on each member. Defaults to 2. }
         members:
           type: array
           description: The member names or hexadecimal IDs. Defaults to all voters and, except for a defragmentation, the learners that have a running agent.
           items: { type: string }
-        targetVersion:
-          type: string
-          pattern: "^[1-9]([.][0-9]+){2}$"
-          description: |
-            Required for an upgrade. The etcd release to run, such as 3.6.17, which is passed as the hook's argument.
-            An upgrade always includes all voters, and the learners that have a running agent.
         dryRun: { type: boolean, default: false, description: Only plan the rollout and check the gates. }
-        window:
-          type: string
-          description: |
-            The maintenance window, such as Sat 02:00-05:00 or Mon..Fri 22:00-02:00 Europe/Berlin. Weekdays and time
-            zones follow systemd.time(7) and default to every day and the host's time zone. No member is stopped outside
-            the window, but a restart in progress is completed.
 
     RolloutChangeRequest:
       description: "Pauses, resumes or aborts the current rollout."
@@ -1967,7 +1942,7 @@ components:
 
     RolloutView:
       type: object
-      required: [id, kind, state, message, reason, requestedBy, createdAt, ifRequired, settleMillis, failureBudget, notes, gates, members, revision]
+      required: [id, kind, state, message, reason, requestedBy, createdAt, ifRequired, settleMillis, notes, gates, members, revision]
       properties:
         id: { type: string }
         kind: { $ref: "#/components/schemas/RolloutKind" }
@@ -1978,17 +1953,13 @@ components:
         requestedBy: { type: string }
         createdAt: { type: string, format: date-time }
         endedAt: { type: string, format: date-time }
-        hook: { type: string, description: The hook that runs on each node while its etcd is down. }
-        ifRequired: { type: boolean, description: Whether members without a pending restart are skipped. }
+        ifRequired: { type: boolean, description: Whether members that do not require the operation are skipped. }
         settleMillis: { type: integer, format: int64, description: How long the start gates must pass continuously on each member. }
-        failureBudget: { type: integer, format: int32, description: Always 0. }
-        upgrade: { $ref: "#/components/schemas/UpgradeView", description: Set for an upgrade. }
-        window: { type: string, description: The maintenance window. }
         overrides: { type: array, items: { type: string }, description: The soft gates that are overridden on every member. }
         pause: { $ref: "#/components/schemas/RolloutPause", description: Set while the rollout is paused. }
         notes:
           type: array
-          description: Notes on the upgrade, the maintenance window and on membership changes since the start.
+          description: Notes on the members that are left out, and on membership changes since the start.
           items: { type: string }
         gates:
           type: array
@@ -1999,23 +1970,6 @@ components:
           description: The members in their currently planned order.
           items: { $ref: "#/components/schemas/RolloutMemberView" }
         revision: { type: integer, format: int64, description: "The etcd revision of the latest change, which orders the states. 0 for a dry run." }
-
-    UpgradeView:
-      description: The details of an upgrade.
-      type: object
-      required: [targetVersion, previousVersion]
-      properties:
-        targetVersion: { type: string }
-        previousVersion: { type: string, description: The oldest version that a member ran when the upgrade started. }
-        backup: { $ref: "#/components/schemas/UpgradeBackup", description: Absent until the backup has started. Resuming creates a new one. }
-
-    UpgradeBackup:
-      description: The backup that an upgrade creates before it stops a member.
-      type: object
-      required: [memberName]
-      properties:
-        memberName: { type: string, description: The member whose host stores the file. }
-        file: { type: string, description: The path of the verified backup. Absent while it is being created. }
 
     DbSizeChange:
       description: The size of a member's database file in bytes before and after defragmentation.
