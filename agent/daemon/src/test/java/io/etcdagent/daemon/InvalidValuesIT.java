@@ -51,7 +51,7 @@ final class InvalidValuesIT {
 
     private static final String ROLLOUT = """
             {"version":1,"clusterId":"c1","excludedIds":[],"view":{"id":"r1","kind":"restart","state":"paused",\
-            "message":"m","reason":"","requestedBy":"uid=0 (root)","createdAt":"","settleMillis":0,"failureBudget":0,\
+            "message":"m","reason":"","requestedBy":"uid=0 (root)","createdAt":"","settleMillis":0,\
             "notes":[],"gates":[],"revision":0,"members":[{"id":"a1","name":"m1","state":"succeeded","message":"",\
             "gates":[]}]}}""";
 
@@ -87,12 +87,6 @@ final class InvalidValuesIT {
                         ROLLOUT.replace("\"notes\":[", "\"notes\":[" + "\"\",".repeat(30_000) + "\"\"")),
                 argumentSet("member ID", ROLLOUT.replace("\"a1\"", "\"xyz\"")),
                 argumentSet("ID of another key", ROLLOUT.replace("\"r1\"", "\"current\"")),
-                argumentSet("hook", ROLLOUT.replace("\"notes\"", "\"hook\":\"../x\",\"notes\"")),
-                argumentSet("window", ROLLOUT.replace("\"view\"", "\"window\":\"never\",\"view\"")),
-                argumentSet(
-                        "conditional hook",
-                        ROLLOUT.replace(
-                                "\"settleMillis\":0", "\"hook\":\"patch\",\"ifRequired\":true,\"settleMillis\":0")),
                 argumentSet("settle time", ROLLOUT.replace("\"settleMillis\":0", "\"settleMillis\":-1")),
                 argumentSet("empty notice", ROLLOUT.replace("\"notes\"", "\"notice\":{},\"notes\"")),
                 argumentSet("NUL in the requester", ROLLOUT.replace("(root)", "\\u0000")));

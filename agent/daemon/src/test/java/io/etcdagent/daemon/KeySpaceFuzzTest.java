@@ -21,7 +21,6 @@ import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.resources.DiskSpaceReports.Report;
-import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
 import io.etcdagent.daemon.operation.rollout.RolloutStore.CurrentPointer;
 import io.etcdagent.daemon.operation.rollout.StoredRollouts;
@@ -75,14 +74,13 @@ final class KeySpaceFuzzTest {
         LOCK(KEYS.restartLockQueue() + "1", Samples.disruption("op-1", OperationKind.RESTART, Phase.QUEUE, NOW)),
         AGENT(
                 KEYS.agents() + "a1",
-                new AgentView("a1", "m1", "h1", "0.1.0", NOW, "5e1f", Map.of("guard", "on"), List.of("disk-free"))),
+                new AgentView("a1", "m1", "h1", "0.1.0", NOW, Map.of("guard", "on"), List.of("disk-free"))),
         ROLLOUT(KEYS.rollout("r1"), StoredRollouts.sample("r1")),
-        UPGRADE(KEYS.rollout("r1"), StoredRollouts.upgradeSample("r1")),
-        HOST_CHECK(KEYS.hostCheckRequest(), new HostChecks.SignedValue("request", "5e1f")),
+        PREVIOUS_ROLLOUT(KEYS.rollout("r1"), StoredRollouts.PREVIOUS_WITH_STEPS),
         PREFLIGHT(
                 KEYS.preflightAnswers() + "a1",
                 new PreflightSurvey.Answer(
-                        1, new PreflightSurvey.Blocker("NO_DATA", List.of("data-dir"), true, false), false, false)),
+                        1, new PreflightSurvey.Blocker("NO_DATA", List.of("data-dir"), true), false, false)),
         CURRENT_ROLLOUT(KEYS.currentRollout(), new CurrentPointer("r1")),
         HIGH_WATER(
                 KEYS.highWaterMarks() + "a1",
@@ -132,7 +130,7 @@ final class KeySpaceFuzzTest {
                 assertTrue(MESSAGE.matcher(e.getMessage()).matches(), e::getMessage);
                 return e.getMessage();
             }
-            if (this == ROLLOUT || this == UPGRADE) {
+            if (this == ROLLOUT || this == PREVIOUS_ROLLOUT) {
                 StoredRollouts.exercise(entry);
             }
             return "";

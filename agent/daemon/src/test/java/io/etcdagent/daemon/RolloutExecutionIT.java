@@ -17,6 +17,7 @@ import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.Exposition;
 import io.etcdagent.testkit.FaultPoints;
+import io.etcdagent.testkit.LogCapture;
 import io.etcdagent.testkit.OutageObserver;
 import io.etcdagent.testkit.RolloutTracker;
 import io.etcdagent.testkit.TestAgent;
@@ -194,5 +195,29 @@ final class RolloutExecutionIT {
 
         rollout.await(RolloutState.SUCCEEDED);
         assertEquals(List.of(first.name()), observer.stoppedMembers());
+    }
+
+    /** A rollout that cannot be read may have been paused or aborted. */
+    @Test
+    @Tag("long")
+    void rollout_overwrittenBeforeStop_cancelsOperation() throws Exception {
+        RolloutTracker rollout = startRolloutAndSuspendAfterGates();
+        String operationId = first.client().operations().operations().get(0).id();
+        Etcdctl etcdctl = new Etcdctl(last.endpoint());
+
+        try (LogCapture log = LogCapture.of("io.etcdagent.daemon.operation.rollout.RolloutWorker")) {
+            etcdctl.run("put", "/etcd-agent/rollouts/" + rollout.id(), "invalid");
+            Await.until(
+                    "the operation is canceled",
+                    TIMEOUT,
+                    log::lines,
+                    lines -> lines.toString().contains(operationId));
+        } finally {
+            etcdctl.run("del", "--prefix", "/etcd-agent/rollouts/");
+        }
+        points.disarm();
+
+        assertEquals(OperationState.CANCELED, first.awaitResult(operationId).state());
+        assertEquals(List.of(), observer.stoppedMembers());
     }
 }

@@ -36,7 +36,7 @@ class KeySpaceTest {
             """;
 
     /**
-     * A value in the format of 0.4.0. Later versions must still be able to read it.
+     * A value in the current format. Later versions must still be able to read it.
      *
      * @param affectsSafety whether an unknown field must be rejected
      */
@@ -67,20 +67,19 @@ class KeySpaceTest {
             new Sample("lock/restart/1", false, DISRUPTION),
             new Sample("disruption", true, DISRUPTION),
             new Sample("agents/a1", false, """
-                    "memberId":"a1","memberName":"m1","host":"h1","agentVersion":"0.4.0","since":"now",
+                    "memberId":"a1","memberName":"m1","host":"h1","agentVersion":"0.5.0","since":"now",
                     "settings":{"guard":"on","backup-interval":"off"}
                     """),
             new Sample("rollouts/r1", true, """
                     "clusterId":"c1","excludedIds":[],"view":{"id":"r1","kind":"restart","state":"running","message":"",
-                    "reason":"","requestedBy":"root","createdAt":"","ifRequired":false,"settleMillis":0,"failureBudget":0,
+                    "reason":"","requestedBy":"root","createdAt":"","ifRequired":false,"settleMillis":0,
                     "notes":[],"gates":[],"members":[{"id":"a1","name":"m1","state":"pending","message":"","gates":[]}],
                     "revision":0}
                     """),
             new Sample("rollouts/current", true, "\"id\":\"r1\""),
-            new Sample("host-checks/request", true, "\"json\":\"\",\"mac\":\"0a\""),
             new Sample("preflight/a1", false, """
                     "request":1,"restartSkipped":false,"restartUnknown":false,
-                    "blocker":{"kind":"ADDED_LATER","settings":["name"],"unsafe":false,"rebootSkipped":false}
+                    "blocker":{"kind":"ADDED_LATER","settings":["name"],"unsafe":false}
                     """),
             new Sample("high-water/a1", true, """
                     "clusterId":"c1","memberId":"a1","localMark":{"term":1,"index":1,"observedAt":""},
@@ -125,13 +124,26 @@ class KeySpaceTest {
         assertPossiblyNewer(sample, sample.json().replace("\"version\":1", "\"version\":2"));
     }
 
-    /** An agent of 0.4.0 still writes this key. */
+    /** An agent of 0.5.0 may have left this key behind. */
     @Test
-    void sections_backupClaim_isNotRead() {
-        assertFalse(SECTIONS.stream().anyMatch(section -> (PREFIX + "/backup/claim").startsWith(section.key())));
+    void sections_hostChecks_areNotRead() {
+        assertFalse(SECTIONS.stream().anyMatch(section -> (PREFIX + "/host-checks/request").startsWith(section.key())));
     }
 
-    /** An agent of 0.4.0 requires most of these fields, even the empty ones. */
+    @Test
+    void read_registrationOfPreviousRelease_ignoresClusterKey() throws Exception {
+        String json = """
+    {"version":1,"memberId":"a1","memberName":"m1","host":"h1","agentVersion":"0.5.0","since":"now",\
+    "clusterKeyId":"5e1f","settings":{}}""";
+
+        assertEquals(
+                "m1",
+                AgentRegistry.FORMAT
+                        .read(new KeyValue("agents/a1", json, 1, 1, 1))
+                        .memberName());
+    }
+
+    /** An agent of 0.5.0 requires most of these fields, even the empty ones. */
     @Test
     void write_registrationAndFinding_keepsFormatOfPreviousRelease() throws Exception {
         assertWrittenAsRead(AgentRegistry.FORMAT, "agents/a1");

@@ -2,12 +2,13 @@ package io.etcdagent.daemon.operation.restart;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateView;
-import java.util.List;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -70,9 +71,31 @@ final class UpgradePathTest {
                 .passed());
     }
 
+    private static @Nullable String precautions(String versions, String target) {
+        GateView gate = UpgradePath.check(version(target), cluster(versions).cluster());
+        assertTrue(gate.passed(), gate::toString);
+        return gate.remedy();
+    }
+
     @Test
-    void notes_onlyForNextMinorVersion() {
-        assertEquals(List.of(), UpgradePath.notes(version("3.5.16"), version("3.5.37")));
-        assertEquals(1, UpgradePath.notes(version("3.5.37"), version("3.6.17")).size());
+    void check_nextMinorVersion_namesPointOfNoReturnAndWayBack() {
+        String expected = "Upgrading the last member is the point of no return: etcd 3.5 then no longer starts."
+                + " Until then, an upgrade to 3.5.37 reverts this one.";
+
+        assertEquals(expected, precautions("3.5.37", "3.6.17"));
+        assertEquals(expected, precautions("3.6.17 3.6.17 3.5.37", "3.6.17"));
+    }
+
+    @Test
+    void check_fromEtcd34_alsoWarnsOfPasswords() {
+        String precautions = String.valueOf(precautions("3.4.23", "3.5.16"));
+
+        assertTrue(precautions.contains("point of no return") && precautions.contains("passwords"), precautions);
+    }
+
+    @Test
+    void check_patchReleaseOrRevert_hasNoPrecautions() {
+        assertNull(precautions("3.5.16", "3.5.37"));
+        assertNull(precautions("3.6.17 3.5.37", "3.5.37"));
     }
 }

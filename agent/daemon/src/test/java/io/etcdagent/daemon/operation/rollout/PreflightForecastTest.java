@@ -1,13 +1,11 @@
 package io.etcdagent.daemon.operation.rollout;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.operation.rollout.PreflightSurvey.Answer;
 import io.etcdagent.daemon.operation.rollout.PreflightSurvey.Blocker;
 import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -20,7 +18,7 @@ import org.junit.jupiter.api.Test;
 class PreflightForecastTest {
 
     private static final UnitSpelling SPELLING = new UnitSpelling("etcd.service");
-    private static final Blocker EXPIRED = new Blocker("INVALID_CERTIFICATE", List.of(), false, true);
+    private static final Blocker EXPIRED = new Blocker("INVALID_CERTIFICATE", List.of(), false);
     private static final List<String> PAUSES =
             List.of("Would pause at e1 and e2: a certificate would not be accepted.");
 
@@ -30,7 +28,7 @@ class PreflightForecastTest {
     }
 
     private static List<String> predict(RolloutViewBuilder rollout, Answer answer) {
-        return new PreflightForecast(rollout.build(), Map.of("a1", answer, "a2", answer), Set.of("a1", "a2"), Set.of())
+        return new PreflightForecast(rollout.build(), Map.of("a1", answer, "a2", answer), Set.of("a1", "a2"))
                 .toGates(SPELLING).stream().map(GateView::evidence).toList();
     }
 
@@ -40,14 +38,6 @@ class PreflightForecastTest {
 
         assertEquals(PAUSES, predict(rollout(), answer));
         assertEquals(List.of(), predict(rollout().ifRequired(true), answer));
-    }
-
-    @Test
-    void toGates_blockedHostNeedsNoReboot_passesOnlyIfItIsSkipped() {
-        Answer answer = new Answer(1, EXPIRED, false, false);
-
-        assertEquals(PAUSES, predict(rollout().hook(OperationRequest.REBOOT), answer));
-        assertEquals(List.of(), predict(rollout().hook(OperationRequest.REBOOT_IF_REQUIRED), answer));
     }
 
     @Test
@@ -64,15 +54,6 @@ class PreflightForecastTest {
     void toGates_kindOfLaterVersion_failsWithoutQuotingIt() {
         assertEquals(
                 List.of("Would pause at e1 and e2: etcd's next start would fail."),
-                predict(rollout(), new Answer(1, new Blocker("LATER", List.of(), false, false), false, false)));
-    }
-
-    @Test
-    void toGates_agentOfPreviousRelease_passesAsSkipped() {
-        List<GateView> gates =
-                new PreflightForecast(rollout().build(), Map.of(), Set.of(), Set.of("a2")).toGates(SPELLING);
-
-        assertEquals(1, gates.size());
-        assertTrue(gates.get(0).passed() && gates.get(0).wasSkipped());
+                predict(rollout(), new Answer(1, new Blocker("LATER", List.of(), false), false, false)));
     }
 }

@@ -6,9 +6,7 @@ import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import java.util.List;
-import org.jspecify.annotations.Nullable;
 
 /** Builds a running rollout with the members m3, m1 and m2, which are deliberately listed out of order. */
 final class RolloutFixture {
@@ -27,38 +25,13 @@ final class RolloutFixture {
     private RolloutFixture() {}
 
     static Rollout rollout(String id) {
-        return rollout(id, null);
-    }
-
-    static Rollout rollout(String id, @Nullable String hook) {
         RolloutView view = RolloutView.builder(id, RolloutKind.RESTART, "uid 0", "2026-11-23T12:00:00Z")
                 .notice(Notice.of("Rolling restart " + id + " is running."))
                 .reason("upgrade")
-                .hook(hook)
                 .settleMillis(2000)
                 .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))
                 .build();
-        return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null, null, null);
-    }
-
-    static Rollout upgrade(String id, String previousVersion, String targetVersion) {
-        RolloutView view = RolloutView.builder(id, RolloutKind.UPGRADE, "uid 0", "2026-11-23T12:00:00Z")
-                .hook("install")
-                .upgrade(new UpgradeView(targetVersion, previousVersion, null))
-                .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))
-                .build();
-        return new Rollout("cdf8", view, List.of(), null, null, null, null);
-    }
-
-    static Rollout withWindow(String window, Rollout rollout) {
-        return new Rollout(
-                rollout.clusterId(),
-                rollout.view(),
-                rollout.excludedIds(),
-                rollout.invocationId(),
-                rollout.idempotencyKey(),
-                window,
-                rollout.authorization());
+        return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null);
     }
 
     private static RolloutMemberView member(MemberId id, String name) {

@@ -13,24 +13,22 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
-import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.util.List;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 final class RolloutPlannerTest {
 
-    /** m1 is the leader, and m2 has already been upgraded. */
-    private final ClusterFixture cluster = ClusterFixture.of(3).learner(4).version(2, "3.5.16");
+    /** m1 is the leader. */
+    private final ClusterFixture cluster = ClusterFixture.of(3).learner(4);
 
-    private List<RolloutMemberView> plan(@Nullable List<String> members, @Nullable String target)
-            throws RequestRefusedException {
-        RolloutRequest request = RolloutRequest.defaults()
-                .withMembers(members)
-                .withTargetVersion(target)
-                .withDryRun(true);
+    private List<RolloutMemberView> plan(@Nullable List<String> members) throws RequestRefusedException {
+        RolloutRequest request = RolloutRequest.defaults().withMembers(members).withDryRun(true);
+
         return RolloutPlanner.planMembers(
                 request, cluster.cluster(), List.of(ClusterFixture.member(4, "m4", true)), RolloutFixture.NOW);
     }
@@ -40,7 +38,7 @@ final class RolloutPlannerTest {
     }
 
     private List<String> refusalDetails(List<String> members) {
-        RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(members, null));
+        RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(members));
         assertEquals(RequestRefusedException.Reason.UNSUPPORTED, exception.reason());
         assertEquals("Rollout refused. Nothing was started.", exception.notice().summary());
         return exception.notice().details();
@@ -48,7 +46,7 @@ final class RolloutPlannerTest {
 
     @Test
     void planMembers_default_ordersVotersByIdWithLeaderLast() throws RequestRefusedException {
-        List<RolloutMemberView> plan = plan(null, null);
+        List<RolloutMemberView> plan = plan(null);
 
         assertEquals(List.of("m2", "m3", "m1"), names(plan));
         assertEquals(
@@ -58,7 +56,7 @@ final class RolloutPlannerTest {
 
     @Test
     void planMembers_namesAndIds_removesDuplicates() throws RequestRefusedException {
-        assertEquals(List.of("m3", "m1"), names(plan(List.of("m1", "8000000000000003", "m3"), null)));
+        assertEquals(List.of("m3", "m1"), names(plan(List.of("m1", "8000000000000003", "m3"))));
     }
 
     @Test
@@ -68,7 +66,7 @@ final class RolloutPlannerTest {
 
     @Test
     void planMembers_namedLearner_isRestartedButNotDefragmented() throws RequestRefusedException {
-        assertEquals(List.of("m4"), names(plan(List.of("m4"), null)));
+        assertEquals(List.of("m4"), names(plan(List.of("m4"))));
         RolloutRequest defragment = RolloutRequest.of(RolloutKind.DEFRAGMENT).withMembers(List.of("m4"));
         assertThrows(
                 RequestRefusedException.class,
@@ -116,22 +114,45 @@ final class RolloutPlannerTest {
         assertTrue(detail.startsWith("Several members are named 'm3'."), detail);
     }
 
-    @Test
-    void planMembers_runsTargetVersion_skipsMember() throws RequestRefusedException {
-        List<RolloutMemberView> plan = plan(null, "3.5.16");
+    private List<String> planStates(RolloutKind kind, boolean ifRequired) throws RequestRefusedException {
+        RolloutRequest request =
+                RolloutRequest.of(kind).withIfRequired(ifRequired).withMembers(List.of("m1", "m2", "m3"));
+        return RolloutPlanner.planMembers(request, cluster.cluster(), List.of(), RolloutFixture.NOW).stream()
+                .map(member -> member.name() + " " + member.state().wireName())
+                .toList();
+    }
 
-        assertEquals(
-                List.of(RolloutMemberState.SKIPPED, RolloutMemberState.PENDING, RolloutMemberState.PENDING),
-                plan.stream().map(RolloutMemberView::state).toList());
-        assertEquals(RolloutMemberState.PENDING, plan(null, "3.5.15").get(0).state(), "a newer release");
+    @ParameterizedTest
+    @CsvSource({
+        // size and size in use in MiB, state
+        "200, 100, pending",
+        "199, 100, skipped",
+        "101, 1, pending",
+        "100, 1, skipped",
+        "2000, 1000, pending",
+        "2000, 1001, skipped",
+        "2000, 0, skipped"
+    })
+    void planMembers_conditionalDefragmentation_needsHalfAnd100MiB(long size, long inUse, String state)
+            throws RequestRefusedException {
+        cluster.dbSize(2, size << 20, inUse << 20);
+
+        assertEquals(List.of("m2 " + state, "m3 skipped", "m1 skipped"), planStates(RolloutKind.DEFRAGMENT, true));
+    }
+
+    /** The gates then refuse the rollout, instead of its reporting that there is nothing to do. */
+    @Test
+    void planMembers_conditionalDefragmentationOfUnreachableMember_isPending() throws RequestRefusedException {
+        cluster.unreachable(3);
+
+        assertEquals(List.of("m2 skipped", "m3 pending", "m1 skipped"), planStates(RolloutKind.DEFRAGMENT, true));
     }
 
     @Test
-    void planMembers_unknownVersion_isRefused() {
-        cluster.unreachable(3);
+    void planMembers_otherRollouts_ignoreDatabaseSize() throws RequestRefusedException {
+        List<String> allPending = List.of("m2 pending", "m3 pending", "m1 pending");
 
-        RequestRefusedException exception = assertThrows(RequestRefusedException.class, () -> plan(null, "3.5.0"));
-
-        assertEquals(RequestRefusedException.Reason.NOT_READY, exception.reason());
+        assertEquals(allPending, planStates(RolloutKind.DEFRAGMENT, false));
+        assertEquals(allPending, planStates(RolloutKind.RESTART, true));
     }
 }

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation.rollout;
 import static io.etcdagent.daemon.operation.rollout.RolloutFixture.M1;
 import static io.etcdagent.daemon.operation.rollout.RolloutFixture.M2;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -12,11 +13,18 @@ import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.etcd.coordination.SharedState;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.testkit.LocalCluster;
 import java.time.Duration;
 import java.util.List;
@@ -26,6 +34,8 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.extension.ExtendWith;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests the compare-and-swap semantics of {@link RolloutStore} against a real etcd. */
 @ExtendWith(SharedClusterExtension.class)
@@ -44,7 +54,11 @@ final class RolloutStoreIT {
                 .toList();
         etcd = new EtcdFailover(() -> members, CALL_TIMEOUT, System::nanoTime);
         store = new RolloutStore(
-                etcd, new SharedState(etcd, keys, CALL_TIMEOUT, CALL_TIMEOUT, new SystemTime()), keys, CALL_TIMEOUT);
+                etcd,
+                new SharedState(etcd, keys, CALL_TIMEOUT, CALL_TIMEOUT, new SystemTime()),
+                keys,
+                CALL_TIMEOUT,
+                new SystemTime());
     }
 
     @AfterEach
@@ -145,5 +159,104 @@ final class RolloutStoreIT {
 
         assertTrue(message.contains("/rollouts/r2 has format version 2"), message);
         assertEquals(List.of("r1"), store.history().stream().map(Rollout::id).toList());
+    }
+
+    /** Makes the value the current rollout, as another version or any client of etcd could. */
+    private void put(String json) throws Exception {
+        etcd.commit(
+                Transaction.begin()
+                        .put(keys.rollout("r1"), json)
+                        .put(keys.currentRollout(), "{\"version\":1,\"id\":\"r1\"}"),
+                CALL_TIMEOUT);
+    }
+
+    private KeyValue stored() throws Exception {
+        return etcd.get(keys.rollout("r1"), CALL_TIMEOUT).orElseThrow();
+    }
+
+    @Test
+    void current_rolloutOfPreviousRelease_losesItsStepsAndCanBeResumed() throws Exception {
+        put(StoredRollouts.PREVIOUS_WITH_STEPS);
+
+        Rollout paused = current();
+        assertEquals(RolloutState.PAUSED, paused.view().state());
+        assertEquals(
+                "m2 is down.", paused.member(M1).orElseThrow().gates().get(0).evidence());
+        assertFalse(paused.toString().contains("etcd-agentctl"), paused::toString);
+
+        store.write(paused.transitionTo(RolloutState.RUNNING, "uid 0", "", RolloutFixture.NOW));
+        assertTrue(RolloutStore.FORMAT.read(stored()).isRunning());
+    }
+
+    @Test
+    void current_finishedUpgradeOfPreviousRelease_isLeftAloneAndBlocksNothing() throws Exception {
+        put(StoredRollouts.PREVIOUS_FINISHED_UPGRADE);
+
+        RolloutStore.validate(keys, stored());
+        assertEquals(RolloutState.SUCCEEDED, current().view().state());
+        assertEquals(StoredRollouts.PREVIOUS_FINISHED_UPGRADE, stored().value());
+        create("r2");
+        assertEquals("r2", current().id());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {StoredRollouts.PREVIOUS_WITH_HOOK, StoredRollouts.PREVIOUS_WITH_WINDOW})
+    void current_activeWithHookOrWindowOfPreviousRelease_isAborted(String json) throws Exception {
+        put(json);
+        RolloutStore.validate(keys, stored());
+
+        Rollout aborted = current();
+
+        assertEquals(RolloutState.ABORTED, aborted.view().state());
+        assertTrue(
+                aborted.view().message().contains("its hook or window"),
+                aborted.view().message());
+        assertEquals(
+                RolloutState.ABORTED, RolloutStore.FORMAT.read(stored()).view().state());
+        assertEquals(aborted, current());
+    }
+
+    @Test
+    void current_removedFieldsOnlyInReason_keepsRunning() throws Exception {
+        put(StoredRollouts.PREVIOUS_WITH_HOOK_IN_REASON);
+
+        assertTrue(current().isRunning());
+        assertEquals(
+                "no \"hook\": \"window\":\"kind\":\"upgrade\"", current().view().reason());
+    }
+
+    @Test
+    void read_forgedSteps_areDropped() throws Exception {
+        List<NextStep> steps = List.of(NextStep.forCaller("To repair it", "forged"), NextStep.manual("Run forged"));
+        Notice notice = Notice.of("Failed.").withNext(steps);
+        List<GateView> gates = List.of(new GateView(
+                "gate",
+                true,
+                false,
+                "Failed.",
+                null,
+                steps,
+                false,
+                new GateView.RetryOption("forged", null),
+                null,
+                null,
+                null));
+        RolloutMemberView member = new RolloutMemberView(
+                M1.hex(), "m1", RolloutMemberState.FAILED, null, notice.text(), null, null, gates, null, notice);
+        RolloutView view = RolloutFixture.rollout("r1").view().toBuilder()
+                .notice(notice)
+                .gates(gates)
+                .members(List.of(member))
+                .build();
+        put(VersionedJson.write(new Rollout("cdf8", view, List.of(), null, null)));
+
+        for (Rollout read : List.of(
+                current(),
+                store.currentCached().orElseThrow(),
+                store.find("r1").orElseThrow(),
+                store.history().get(0))) {
+            assertFalse(read.toString().contains("forged"), read::toString);
+            assertEquals(Notice.of("Failed."), read.view().notice());
+        }
     }
 }

@@ -23,16 +23,15 @@ import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
-import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
@@ -249,52 +248,29 @@ final class RolloutTest {
     }
 
     @Test
-    void view_forgedSteps_suggestsOnlyKnownCommands() {
-        NextStep forged = NextStep.forCaller("To repair it", "forged");
-        List<NextStep> steps = List.of(
-                forged,
-                NextStep.manual("Run forged"),
-                NextStep.findCause().withPurpose("Run forged first"),
-                NextStep.forCaller("To find the cause", "etcd-agentctl diagnose; forged"));
-        Notice notice = Notice.of("Failed.").withNext(steps);
-        List<GateView> gates = List.of(new GateView(
-                "gate",
-                true,
-                false,
-                "Failed.",
-                null,
-                steps,
-                false,
-                new GateView.RetryOption("forged", null),
-                null,
-                null));
-        RolloutMemberView member =
-                new RolloutMemberView(M1.hex(), "m1", FAILED, null, notice.text(), NOW, NOW, gates, null, notice);
-        RolloutView stored = initial.view().toBuilder()
-                .notice(notice)
-                .gates(gates)
-                .members(List.of(member))
-                .build();
+    void pauseAutomatically_causeWithSteps_storesNone() {
+        Notice cause = Notice.of("Stalled.").withNext(NextStep.findCause());
 
-        RolloutView view = new Rollout("cdf8", stored, List.of(), null, null, null, null).view(NO_LEADER);
-
-        assertFalse(view.toString().contains("forged"), view::toString);
-        assertEquals(Notice.of("Failed.").withNext(NextStep.findCause()), view.notice());
+        assertEquals(
+                Notice.of("Rolling restart r1 was paused automatically: Stalled."),
+                initial.pauseAutomatically(cause, NOW).view().notice());
     }
 
     @Test
-    void view_stepsOfAnotherAgent_keepTheirHostsAndConditions() {
-        NextStep start = RolloutNextSteps.START_AGENT.on("m1");
-        NextStep abort = RolloutNextSteps.ABORT.optional();
-        Notice cause = Notice.of("Stalled.")
-                .withNext(List.of(
-                        start, abort, NextStep.forCaller("", "df -h /data").on("m2")));
+    void conclude_memberSkippedAfterRefusal_failsOnceOthersHaveFinished() {
+        GateView gate = GateView.fail(GateId.OTHERS_HEALTHY, "m3 is down.");
+        Rollout refused = initial.withMember(
+                new RolloutMemberView(M1.hex(), "m1", SKIPPED, null, "Refused.", null, NOW, List.of(gate), null, null));
+        assertSame(refused, refused.conclude(NOW), "must not be paused");
+        assertEquals("m2", nextMember(refused, NO_LEADER));
 
-        RolloutView view = initial.pauseAutomatically(cause, NOW).view(NO_LEADER);
+        Rollout ended = withMemberState(withMemberState(refused, M2, SUCCEEDED, 2), M3, SKIPPED, 3)
+                .conclude(NOW);
 
+        assertEquals(RolloutState.FAILED, ended.view().state());
         assertEquals(
-                List.of(start, abort, NextStep.findCause().on("m2")),
-                Objects.requireNonNull(view.notice()).next());
+                "Rolling restart r1 was refused on m1. Refused. others-healthy: m3 is down.",
+                ended.view().message());
     }
 
     @Test

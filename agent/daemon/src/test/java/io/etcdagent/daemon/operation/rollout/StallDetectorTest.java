@@ -10,12 +10,9 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
-import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -25,17 +22,14 @@ import org.junit.jupiter.api.Test;
 final class StallDetectorTest {
 
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(5);
-    private static final Duration REBOOT_TIMEOUT = Duration.ofMinutes(10);
 
     private final List<AgentView> agents = new ArrayList<>();
     private long nanos;
-    private Instant wallClock = Instant.parse("2026-11-23T14:00:00Z");
-    private final StallDetector detector =
-            new StallDetector(REBOOT_TIMEOUT, new FakeTime(() -> nanos, () -> wallClock));
+    private final StallDetector detector = new StallDetector(new FakeTime(() -> nanos));
     private Rollout rollout = RolloutFixture.rollout("r1").withRevision(7);
 
     private void registerAgent(MemberId member) {
-        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", null, Map.of(), null));
+        agents.add(new AgentView(member.hex(), "m", "host-" + member.hex(), "0.9", "now", Map.of(), null));
     }
 
     /** Polls for the given duration and returns whether the detector paused the rollout. */
@@ -62,8 +56,7 @@ final class StallDetectorTest {
 
         assertEquals(RolloutState.PAUSED, poll().view().state());
         assertEquals(
-                Notice.of("Rolling restart r1 was paused automatically: m1 has no running agent.")
-                        .withNext(RolloutNextSteps.START_AGENT.on("m1")),
+                Notice.of("Rolling restart r1 was paused automatically: m1 has no running agent."),
                 poll().view().notice());
     }
 
@@ -74,8 +67,7 @@ final class StallDetectorTest {
         assertTrue(pausesWithin(Duration.ofMinutes(3)));
         assertEquals(
                 Notice.of("Rolling restart r1 was paused automatically: m1 did not start its step within 3 min.")
-                        .withDetail("Its agent (version 0.9) is running on host-11.")
-                        .withNext(RolloutNextSteps.AGENT_LOG.on("host-11")),
+                        .withDetail("Its agent (version 0.9) is running on host-11."),
                 poll().view().notice());
     }
 
@@ -88,33 +80,6 @@ final class StallDetectorTest {
         agents.clear();
         assertFalse(pausesWithin(Duration.ofSeconds(170)), "the agent may just be restarting");
         assertTrue(pausesWithin(Duration.ofSeconds(10)));
-    }
-
-    @Test
-    void hostRebooting_usesRebootTimeout() {
-        rollout = RolloutFixture.rollout("r1", "reboot")
-                .withMember(new RolloutMemberView(
-                        M1.hex(), "m1", RolloutMemberState.RUNNING, Phase.HOOK, "", null, null, List.of(), null, null));
-        registerAgent(M1);
-        poll();
-        agents.clear();
-
-        assertFalse(pausesWithin(REBOOT_TIMEOUT.minus(POLL_INTERVAL)));
-        assertTrue(pausesWithin(POLL_INTERVAL.multipliedBy(2)));
-        assertTrue(
-                poll().view().message().contains("did not return from its reboot within 10 min"),
-                poll().view().message());
-    }
-
-    @Test
-    void outsideMaintenanceWindow_doesNotPause() {
-        rollout = RolloutFixture.withWindow("Sat 02:00-05:00 UTC", rollout);
-        assertFalse(pausesWithin(Duration.ofHours(1)));
-
-        wallClock = Instant.parse("2026-11-28T02:00:00Z");
-
-        assertFalse(pausesWithin(Duration.ofSeconds(175)));
-        assertTrue(pausesWithin(POLL_INTERVAL));
     }
 
     /** If etcd is crash-looping, the agent reports a different reason on every poll. */
