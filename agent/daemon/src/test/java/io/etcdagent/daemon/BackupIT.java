@@ -53,16 +53,17 @@ final class BackupIT {
 
     @Test
     void backup_isRestorableCopiedAndCheckedForCorruption() throws Exception {
-        Path copyDirectory = Files.createDirectories(agent.hookDirectory().resolveSibling("copies"));
+        Path copyDirectory = Files.createDirectories(agent.stateDirectory().resolveSibling("copies"));
         Path directory = agent.stateDirectory().resolve("backups");
         Commands.writeScript(
-                agent.hookDirectory().resolveSibling("backup.d/copy"),
+                agent.stateDirectory().resolveSibling("backup.d/copy"),
                 "cp " + directory + "/etcd-*.db " + copyDirectory);
 
         BackupTask backup = runBackupTask(false);
 
         assertEquals(OperationState.SUCCEEDED, backup.state(), backup::message);
         String name = agent.client().backups().backups().get(0).file();
+        assertEquals(name, backup.file());
         Await.until("the hook has copied the backup", TIMEOUT, () -> Files.exists(copyDirectory.resolve(name)));
         new Etcdctl(agent.endpoint())
                 .run(

@@ -17,6 +17,7 @@ import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -30,25 +31,33 @@ final class StartVerificationIT {
         return OperationRequest.of(kind).withReason("a test").withSettleSeconds(0.0);
     }
 
+    /** Runs a command between a stop and a start, as etcd-agentctl does, and returns the result of the start. */
+    private static OperationView restartWith(TestAgent agent, String requestId, String command) throws Exception {
+        OperationView stop = agent.awaitResult(agent.submit(request(OperationKind.STOP_FOR_COMMAND)
+                .withProgram("sh")
+                .withRequestId(requestId)
+                .withAllowOutage(true)));
+        assertEquals(OperationState.SUCCEEDED, stop.state(), stop::toString);
+        Commands.run(List.of("sh", "-c", command));
+        return agent.awaitResult(agent.submit(request(OperationKind.START).withRequestId(requestId)));
+    }
+
     /** A single member has no peers, so verification compares it with its own state before the stop. */
     @Test
-    void restart_hookRestoresOlderData_failsVerification() throws Exception {
+    void start_commandRestoresOlderData_failsVerification() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(1))) {
             TestAgent agent = agents.get(0);
             Path data = agent.dataDirectory().resolve("member");
-            Commands.writeScript(agent.hookDirectory().resolve("copy"), "cp -a " + data + " " + data + ".old");
-            Commands.writeScript(
-                    agent.hookDirectory().resolve("revert"),
-                    "mv " + data + " " + data + ".new && mv " + data + ".old " + data);
-            OperationRequest restart = request(OperationKind.RESTART).withAllowOutage(true);
             assertEquals(
                     OperationState.SUCCEEDED,
-                    agent.awaitResult(agent.submit(restart.withHook("copy"))).state());
+                    restartWith(agent, "copy", "cp -a " + data + " " + data + ".old")
+                            .state());
             for (int i = 0; i < 40; i++) {
                 new Etcdctl(agent.endpoint()).run("put", "/lost/" + i, "x");
             }
 
-            OperationView result = agent.awaitResult(agent.submit(restart.withHook("revert")));
+            OperationView result =
+                    restartWith(agent, "revert", "mv " + data + " " + data + ".new && mv " + data + ".old " + data);
 
             assertEquals(OperationState.FAILED, result.state(), result::toString);
             assertTrue(StartGates.isMismatch(result.gates()), result::toString);

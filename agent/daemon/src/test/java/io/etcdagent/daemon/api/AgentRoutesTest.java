@@ -102,7 +102,7 @@ class AgentRoutesTest {
         Curl.Result response = server.curl("-H", JSON, "-d", "{\"kind\":\"reboot-lock\"}", HOST + "/v1/operations");
 
         assertEquals(400, response.status());
-        assertTrue(read(response, Problem.class).detail().contains("no longer supported"));
+        assertTrue(read(response, Problem.class).detail().contains("Use stop-for-reboot"));
         assertTrue(api.startCalls.isEmpty());
     }
 
@@ -230,10 +230,12 @@ class AgentRoutesTest {
         assertTrue(postMalformed("{\"kind\":\"restart\"} {}").contains("after the end"));
         assertTrue(postMalformed("{\"kind\":\"restart\",\"x\":" + "[".repeat(60_000))
                 .contains("Unknown property x"));
-        assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"../sh\"}").contains("hooks.d"));
+        assertTrue(postMalformed("{\"kind\":\"stop-for-upgrade\"}").contains("targetVersion"));
+        assertTrue(postMalformed("{\"kind\":\"stop-for-upgrade\",\"targetVersion\":\"3.6\"}")
+                .contains("version number"));
         assertTrue(postMalformed("{\"kind\":\"stop\",\"ifRequired\":true}").contains("ifRequired"));
-        assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"patch\",\"ifRequired\":true}")
-                .contains("ifRequired"));
+        // A client of version 0.5.0 must not get a plain restart instead.
+        assertTrue(postMalformed("{\"kind\":\"restart\",\"hook\":\"patch\"}").contains("Unknown property hook"));
         assertTrue(postMalformed("{\"kind\":\"restart\",\"settleSeconds\":-1}").contains("settleSeconds"));
         assertTrue(
                 postMalformed("{\"kind\":\"restart\",\"settleSeconds\":1e999}").contains("settleSeconds"));

@@ -22,7 +22,7 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 final class LogAccessTest {
 
-    private static final OperationEvent PROGRESS = Samples.event(1, "running hook 'upgrade'");
+    private static final OperationEvent PROGRESS = Samples.event(1, "starting etcd");
 
     private final FakeAgentApi api = new FakeAgentApi();
 

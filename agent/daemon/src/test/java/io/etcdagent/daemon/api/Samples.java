@@ -58,17 +58,11 @@ public final class Samples {
             21_600L,
             new LatestBackup("7c37f7dc10558fae", "etcd-1", "host1", "etcd-20261123T030000Z-r41.db", 60),
             List.of(new BackupView("etcd-20261123T030000Z-r41.db", TIME, 41, 20_512, false)),
-            new BackupTask(TIME, OperationState.RUNNING, "creating a backup"),
+            new BackupTask(TIME, OperationState.RUNNING, "creating a backup", null),
             null);
     private static final List<AgentView> AGENTS = List.of(new AgentView(
-            "7c37f7dc10558fae",
-            "etcd-1",
-            "host1",
-            "0.1.0",
-            TIME,
-            "3f1c9a0e5b7d2c48",
-            Map.of("guard", "on"),
-            List.of("disk-free")));
+            "7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, Map.of("guard", "on"), List.of("disk-free")));
+
     static final String LOG_LINE = "panic: tocommit(61) is out of range";
     static final DiagnosisReport DIAGNOSIS = new DiagnosisReport(
             "7c37f7dc10558fae",
@@ -190,12 +184,8 @@ public final class Samples {
                 "uid=0 (root) pid=1",
                 TIME,
                 null,
-                null,
                 false,
                 2000,
-                0,
-                null,
-                null,
                 null,
                 state == RolloutState.PAUSED ? new RolloutPause("uid=0 (root) pid=1", "incident", TIME) : null,
                 List.of(),

@@ -14,7 +14,6 @@ import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.host.certificates.CertificateNames.Kind;
 import io.etcdagent.daemon.observation.resources.Check;
-import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import io.etcdagent.systemd.UnitName;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
@@ -60,12 +59,10 @@ class AgentConfigTest {
                 invalid(Setting.ETCD_PASSWORD_FILE, "password"),
                 invalid(Setting.UNIT, "etcd", "etc*.service"),
                 invalid(Setting.ETCD_COMMAND, "etcd", "/usr/bin/docker run etcd"),
-                invalid(Setting.HOOK_TIMEOUT, "0"),
                 invalid(Setting.HEALTH_INTERVAL, "0", "5min", "1.5", "500ms"),
                 invalid(Setting.VERIFY_TIMEOUT, "86401", "2d", "-1"),
                 invalid(Setting.BACKUP_INTERVAL, "6", "0h", "30s"),
                 invalid(Setting.BACKUP_DIR, "backups"),
-                invalid(Setting.DEFRAGMENT_WINDOW, "Sunday", "02:00-25:00", "02:00-05:00 Mars/Olympus"),
                 invalid(Setting.BACKUP_RETENTION, "4", "0,2d", "2d,4"),
                 invalid(Setting.LISTEN, "2390", ":2390", "10.0.0.1", "10.0.0.1:0", "10.0.0.1:65536"),
                 invalid(Setting.LISTEN, "10.0.0.256:2390", "010.0.0.1:2390", "::1:2390", "[10.0.0.1]:2390"),
@@ -109,13 +106,11 @@ class AgentConfigTest {
                                 Optional.of(new UnitName("etcd.service")), List.of(), Path.of("/var/lib/etcd-agent")),
                         Duration.ofSeconds(5),
                         Duration.ofSeconds(300),
-                        Duration.ofSeconds(600),
                         new Backups.BackupConfig(
                                 Optional.empty(),
                                 false,
                                 Path.of("/var/lib/etcd-agent/backups"),
                                 new Retention(4, Duration.ofDays(2))),
-                        Optional.empty(),
                         Optional.empty(),
                         Level.INFO,
                         Optional.empty(),
@@ -139,11 +134,9 @@ class AgentConfigTest {
         environment.put("ETCD_AGENT_UNIT", "etcd@main.service");
         environment.put("ETCD_AGENT_HEALTH_INTERVAL", "1");
         environment.put("ETCD_AGENT_VERIFY_TIMEOUT", "86400");
-        environment.put("ETCD_AGENT_HOOK_TIMEOUT", "30s");
         environment.put("ETCD_AGENT_BACKUP_INTERVAL", "6h");
         environment.put("ETCD_AGENT_BACKUP_DIR", "/b");
         environment.put("ETCD_AGENT_BACKUP_RETENTION", "10, 90m");
-        environment.put("ETCD_AGENT_DEFRAGMENT_WINDOW", "Sun 02:00-05:00 UTC");
         environment.put("ETCD_AGENT_LISTEN", "10.0.0.1:2390");
         environment.put("ETCD_AGENT_LISTEN_CERT", "/pki/server.pem");
         environment.put("ETCD_AGENT_LISTEN_KEY", "/pki/server-key.pem");
@@ -170,13 +163,11 @@ class AgentConfigTest {
                         new Deployment(Optional.of(new UnitName("etcd@main.service")), List.of(), Path.of("/s/state")),
                         Duration.ofSeconds(1),
                         Duration.ofDays(1),
-                        Duration.ofSeconds(30),
                         new Backups.BackupConfig(
                                 Optional.of(Duration.ofHours(6)),
                                 false,
                                 Path.of("/b"),
                                 new Retention(10, Duration.ofMinutes(90))),
-                        Optional.of(MaintenanceWindow.parse("Sun 02:00-05:00 UTC")),
                         Optional.of(new InetSocketAddress(InetAddress.getLoopbackAddress(), 2391)),
                         Level.WARNING,
                         Optional.of(new TlsListener.Settings(

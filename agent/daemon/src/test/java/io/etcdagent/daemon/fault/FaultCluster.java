@@ -10,7 +10,6 @@ import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
-import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import java.net.URI;
@@ -26,9 +25,6 @@ final class FaultCluster implements AutoCloseable {
 
     static final Duration TIMEOUT = Duration.ofMinutes(1);
 
-    /** A restart hook that is installed on every agent. */
-    static final String HOOK = "noop";
-
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration ATTEMPT_TIMEOUT = Duration.ofSeconds(3);
 
@@ -41,7 +37,6 @@ final class FaultCluster implements AutoCloseable {
         AgentProgram program =
                 new AgentProgram(FaultInjectingAgent.class.getName(), Map.of("ETCD_AGENT_HEALTH_INTERVAL", "5"));
         agents = TestAgents.start(AgentsSetup.of(3).withLinks().withProgram(program));
-        agents.all().forEach(agent -> Commands.writeScript(agent.hookDirectory().resolve(HOOK), "echo done"));
         etcd = new EtcdFailover(
                 () -> agents.all().stream().map(this::member).toList(), ATTEMPT_TIMEOUT, System::nanoTime);
     }

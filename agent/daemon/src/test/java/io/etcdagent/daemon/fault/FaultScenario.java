@@ -18,7 +18,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
-import org.jspecify.annotations.Nullable;
 
 /** One execution of a {@link FaultCase}: a restart that is suspended while the fault is injected. */
 final class FaultScenario {
@@ -53,7 +52,7 @@ final class FaultScenario {
      */
     private SubmittedOperation submitAndAwaitPoint() {
         points().arm(faultCase.point().id());
-        OperationRequest request = restart(faultCase.point() == InjectionPoint.HOOK_AFTER ? FaultCluster.HOOK : null);
+        OperationRequest request = restart();
         return Await.until(
                 "a restart of " + target.name() + " reaches "
                         + faultCase.point().id(),
@@ -180,7 +179,7 @@ final class FaultScenario {
      * the last checkpoint of crash recovery would be suspended at a point that the next case has armed.
      */
     void awaitCrashRecovery() {
-        submit(target, restart(null).withDryRun(true)).awaitFinished();
+        submit(target, restart().withDryRun(true)).awaitFinished();
     }
 
     void startMember(TestAgent agent) {
@@ -204,7 +203,7 @@ final class FaultScenario {
                 FaultCluster.TIMEOUT,
                 () -> cluster.hasDisruptionRecord() && !cluster.isInLockQueue(target),
                 ignored -> true);
-        SubmittedOperation submitted = submit(peer(), restart(null));
+        SubmittedOperation submitted = submit(peer(), restart());
         if (recordWithoutLock) {
             List<GateView> failedGates = submitted.awaitFinished().gates();
             require(
@@ -223,11 +222,8 @@ final class FaultScenario {
                 ignored -> true);
     }
 
-    private static OperationRequest restart(@Nullable String hook) {
-        return OperationRequest.of(OperationKind.RESTART)
-                .withReason("a test")
-                .withHook(hook)
-                .withSettleSeconds(0.0);
+    private static OperationRequest restart() {
+        return OperationRequest.of(OperationKind.RESTART).withReason("a test").withSettleSeconds(0.0);
     }
 
     record SubmittedOperation(TestAgent agent, String id) {

@@ -12,8 +12,6 @@ enum InjectionPoint {
     STOP_AFTER(Stage.RUNNING),
     ETCD_STOP_BEFORE(Stage.PAST_RECHECK),
     ETCD_STOP_AFTER(Stage.DOWN),
-    /** Reached only by a restart with a hook. */
-    HOOK_AFTER(Stage.DOWN),
     START_AFTER(Stage.STARTED),
     VERIFY_AFTER(Stage.STARTED),
     CLEANUP_AFTER(Stage.VERIFIED);

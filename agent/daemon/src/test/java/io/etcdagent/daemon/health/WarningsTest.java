@@ -30,7 +30,7 @@ class WarningsTest {
 
     private static AgentView agent(int number, Map<String, String> settings, String... warnings) {
         return new AgentView(
-                ClusterFixture.id(number).hex(), "forged", "forged", "1", "now", null, settings, List.of(warnings));
+                ClusterFixture.id(number).hex(), "forged", "forged", "1", "now", settings, List.of(warnings));
     }
 
     private static List<String> describe(ClusterFixture cluster, AgentView... agents) {

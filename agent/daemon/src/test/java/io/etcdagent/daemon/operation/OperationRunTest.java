@@ -86,8 +86,7 @@ class OperationRunTest {
 
     @Test
     void undo_beforeFirstPhase_keepsCheckpoint() {
-        store.checkpoint =
-                Optional.of(EngineFixture.checkpoint(OperationKind.DEFRAGMENT, Phase.DEFRAGMENT, null, null));
+        store.checkpoint = Optional.of(EngineFixture.checkpoint(OperationKind.DEFRAGMENT, Phase.DEFRAGMENT, null));
         Optional<OperationCheckpoint> before = store.read();
 
         run.undo(OperationAbortedException.refused(List.of()));
@@ -97,7 +96,7 @@ class OperationRunTest {
 
     @Test
     void undo_removalIsUnfinished_restoresItsCheckpoint() throws Exception {
-        store.checkpoint = Optional.of(EngineFixture.checkpoint(OperationKind.REMOVE, Phase.REMOVE, null, null));
+        store.checkpoint = Optional.of(EngineFixture.checkpoint(OperationKind.REMOVE, Phase.REMOVE, null));
         Optional<OperationCheckpoint> before = store.read();
         run.enterPhase(Phase.QUEUE, "requesting the restart lock");
 

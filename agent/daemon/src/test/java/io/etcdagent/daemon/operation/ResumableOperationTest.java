@@ -61,8 +61,7 @@ class ResumableOperationTest {
     }
 
     private OperationResult undoRefusedRebuild() {
-        Operation rebuild =
-                engine.newOperation(EngineFixture.checkpoint(OperationKind.REBUILD, Phase.STOP, null, null));
+        Operation rebuild = engine.newOperation(EngineFixture.checkpoint(OperationKind.REBUILD, Phase.STOP, null));
         return ((ResumableOperation) rebuild).undoAndRestart(OperationAbortedException.refused(List.of()));
     }
 

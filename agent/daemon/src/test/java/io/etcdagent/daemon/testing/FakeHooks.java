@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.host.systemd.Hooks;
-import io.etcdagent.daemon.host.systemd.UnitException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,7 +11,6 @@ public final class FakeHooks implements Hooks, Hooks.RunningHook {
 
     private final List<String> startedHooks = new ArrayList<>();
     private Optional<HookResult> result = Optional.empty();
-    private boolean available = true;
 
     /** Returns the names of the started hooks, in order. */
     public List<String> startedHooks() {
@@ -24,38 +22,10 @@ public final class FakeHooks implements Hooks, Hooks.RunningHook {
         result = hookResult;
     }
 
-    /** Sets whether {@link #findRunning} succeeds. */
-    public void setAvailable(boolean isAvailable) {
-        available = isAvailable;
-    }
-
-    @Override
-    public Optional<String> blocker(String name) {
-        return Optional.empty();
-    }
-
     @Override
     public RunningHook start(String name) {
         startedHooks.add(name);
         return this;
-    }
-
-    @Override
-    public Optional<RunningHook> findRunning(String name) throws UnitException {
-        if (!available) {
-            throw new UnitException("systemd is unavailable");
-        }
-        return startedHooks.contains(name) ? Optional.of(this) : Optional.empty();
-    }
-
-    @Override
-    public String name() {
-        return startedHooks.get(startedHooks.size() - 1);
-    }
-
-    @Override
-    public List<String> readNewLines() {
-        return List.of();
     }
 
     @Override

@@ -25,7 +25,7 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.FieldSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Tests that findings are stored as version 0.4.0 stores them. */
+/** Tests that findings are stored as the previous release stores them. */
 class FindingExchangeTest {
 
     private static final MemberId MEMBER = new MemberId(1);

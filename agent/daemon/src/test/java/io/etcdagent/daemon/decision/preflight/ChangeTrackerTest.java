@@ -312,19 +312,6 @@ final class ChangeTrackerTest {
         assertEquals(expectedChanges, check(DOWN, ActiveState.FAILED).size());
     }
 
-    @ParameterizedTest
-    @CsvSource({"true, false", "false, true"})
-    void check_fileOfFormerRelease_isUsedUnlessItForcesNewCluster(boolean forced, boolean used) throws IOException {
-        Files.writeString(directory.resolve("last-good.json"), """
-                {"version": 1, "salt": "s", "etcdVersion": "%s", "parts": {"ETCD_FORCE_NEW_CLUSTER":
-                  {"item": "ETCD_FORCE_NEW_CLUSTER", "origin": "etcd.env", "state": "\\"%s\\"", "digest": "00"}}}
-                """.formatted(
-                        WELL.statuses().findFirst().orElseThrow().version(), forced));
-        restartAgent();
-
-        assertEquals(used, !check(DOWN, ActiveState.FAILED).isEmpty());
-    }
-
     @Test
     void check_manifestWithForceNewCluster_isNotSaved() throws IOException {
         Path lastGood = workWithManifest("good", "etcd:1");

@@ -55,7 +55,7 @@ final class UpgradeCheckTest {
                 check.check(new EtcdVersion(3, 4, 45), ClusterFixture.of(3).cluster());
 
         assertEquals(
-                List.of(GateId.ALL_HOSTS_CHECKED.wireName()),
+                List.of(GateId.UPGRADE_CHECKED.wireName()),
                 failures.stream().map(GateView::name).toList());
     }
 }

@@ -42,8 +42,7 @@ class ConcernsTest {
 
     private static Concerns.Inputs diagnosed(DiagnosisId id, boolean suspectsChange) {
         Concern diagnosis = Concern.of(id, Rank.Harm.OUTAGE, "Diagnosed.").about(List.of(id(1)));
-        return new Concerns.Inputs(
-                Optional.empty(), List.of(), List.of(diagnosis), Optional.empty(), suspectsChange, false);
+        return new Concerns.Inputs(Optional.empty(), List.of(), List.of(diagnosis), Optional.empty(), suspectsChange);
     }
 
     private static List<Reason> problems(ClusterFixture fixture, Concerns.Inputs additional) {
@@ -171,7 +170,7 @@ class ConcernsTest {
         HealthReport report = TestReports.of(
                 fixture.observation(),
                 Duration.ZERO,
-                new Concerns.Inputs(Optional.empty(), warnings, List.of(), Optional.empty(), false, false));
+                new Concerns.Inputs(Optional.empty(), warnings, List.of(), Optional.empty(), false));
         assertEquals(
                 List.of(List.of(id(3).hex())),
                 report.reasons().stream()

@@ -142,7 +142,7 @@ class IncidentHistoryTest {
     }
 
     private static State maintenanceOf(int number) {
-        return maintenanceOf(number, Phase.HOOK);
+        return maintenanceOf(number, Phase.STOPPED);
     }
 
     private static State maintenanceOf(int number, Phase phase) {
@@ -382,7 +382,7 @@ class IncidentHistoryTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"REBOOT_LOCK, STOPPED, true", "RESTART, HOOK, true", "STOP, STOPPED, false"})
+    @CsvSource({"REBOOT_LOCK, STOPPED, true", "STOP, STOPPED, false"})
     void hostStaysOff_isAnIncidentOnlyAfterPlannedReboot(OperationKind kind, Phase phase, boolean incident) {
         record = maintenanceOf(3, kind, phase);
         check(110, SILENT);

@@ -11,7 +11,7 @@ import java.util.Optional;
 /** Builds the report of a health check without an agent. */
 public final class TestReports {
     static final Concerns.Inputs NONE =
-            new Concerns.Inputs(Optional.empty(), List.of(), List.of(), Optional.empty(), false, false);
+            new Concerns.Inputs(Optional.empty(), List.of(), List.of(), Optional.empty(), false);
     static final Verdicts VERDICTS = new Verdicts(
             new NodeIdentity("host1", "0.1.0", "etcd.service", "systemd", new UnitSpelling("etcd.service")),
             Duration.ofSeconds(30));

@@ -302,7 +302,6 @@ class VerdictsTest {
                 List.of(Concern.of(DiagnosisId.DISK_FREE, Rank.Harm.IMPAIRMENT, "The disk is full.")),
                 List.of(),
                 Optional.empty(),
-                false,
                 false);
         HealthReport degraded = TestReports.of(threeMembers().observation(), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());

@@ -105,8 +105,7 @@ final class AgentRegistryIT {
                 new SharedState(etcd, fixture.keys(), CoordinationFixture.CALL_TIMEOUT, MINUTE, time),
                 fixture.keys(),
                 CoordinationFixture.CALL_TIMEOUT,
-                () -> Optional.of(
-                        new AgentView(memberId, "m" + memberId, "host1", "test", "now", null, Map.of(), null)),
+                () -> Optional.of(new AgentView(memberId, "m" + memberId, "host1", "test", "now", Map.of(), null)),
                 time);
     }
 

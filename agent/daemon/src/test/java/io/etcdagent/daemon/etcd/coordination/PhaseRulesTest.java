@@ -20,6 +20,7 @@ class PhaseRulesTest {
             OperationKind.DEFRAGMENT, OperationKind.CLEAR_ALARM, OperationKind.CHECK_JOIN, OperationKind.REMOVE);
     private static final Set<OperationKind> EXPLICIT_START_KINDS = EnumSet.of(
             OperationKind.STOP_FOR_COMMAND,
+            OperationKind.STOP_FOR_UPGRADE,
             OperationKind.STOP_FOR_REBOOT,
             OperationKind.STOP,
             OperationKind.STOP_FOR_REBUILD,
@@ -43,13 +44,11 @@ class PhaseRulesTest {
             QUEUE        - - - - - - -
             CHECK        - - - - - - -
             MOVE_LEADER  - - - - - - -
-            SNAPSHOT     - - - - - - -
             RECORD       - - - - - - -
             COMPACT      x - - - - - -
             DEFRAGMENT   x - - - - - -
             RESCUE_TIMER x x - - - - -
             STOP         x x x - x - -
-            HOOK         x x x x - - -
             STOPPED      x x x x x - -
             REMOVE       x x x x - x -
             MOVE_ASIDE   x x x x - x -

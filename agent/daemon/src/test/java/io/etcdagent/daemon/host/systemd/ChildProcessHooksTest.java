@@ -13,7 +13,6 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
@@ -47,15 +46,12 @@ class ChildProcessHooksTest {
     }
 
     @Test
-    void start_successfulHook_returnsOutput() throws Exception {
-        scripts.add("upgrade", "echo first; echo second >&2; printf third");
+    void start_successfulHook_savesOutput() throws Exception {
+        scripts.add("upload", "echo first; echo second >&2");
 
-        RunningHook hook = hooks().start("upgrade");
-
-        assertEquals(new HookResult(true, "exit status 0"), awaitResult(hook));
-        assertEquals(List.of("first", "second", "third"), hook.readNewLines());
-        assertEquals(List.of(), hook.readNewLines());
-        assertEquals("upgrade", hook.name());
+        assertEquals(new HookResult(true, "exit status 0"), awaitResult(hooks().start("upload")));
+        assertEquals(
+                List.of("first", "second"), Files.readAllLines(stateDirectory().resolve("hook.output")));
     }
 
     @ParameterizedTest
@@ -66,9 +62,9 @@ class ChildProcessHooksTest {
     })
     void result_failedHook_reportsCauseAndOutputFile(String shell, String script, String expectedPrefix)
             throws Exception {
-        Files.writeString(scripts.add("upgrade", ""), "#!" + shell + "\n" + script + "\n");
+        Files.writeString(scripts.add("upload", ""), "#!" + shell + "\n" + script + "\n");
 
-        HookResult result = awaitResult(hooks().start("upgrade"));
+        HookResult result = awaitResult(hooks().start("upload"));
 
         assertFalse(result.succeeded());
         assertTrue(result.message().startsWith(expectedPrefix), result.message());
@@ -79,73 +75,24 @@ class ChildProcessHooksTest {
     }
 
     @Test
-    void readNewLines_streamsOutputWhileRunning() throws Exception {
-        scripts.add("upgrade", "echo started\n" + scripts.awaitMarkerCommand("go") + "\necho finished");
-
-        RunningHook hook = hooks().start("upgrade");
-        List<String> lines = new ArrayList<>();
-        Await.until("the first line", TIMEOUT, () -> {
-            lines.addAll(hook.readNewLines());
-            return lines.equals(List.of("started"));
-        });
+    void result_whileRunning_isEmpty() throws Exception {
+        scripts.add("upload", scripts.awaitMarkerCommand("go"));
+        RunningHook hook = hooks().start("upload");
         assertEquals(Optional.empty(), hook.result());
+
         Files.createFile(scripts.markerFile("go"));
 
         assertTrue(awaitResult(hook).succeeded());
-        assertEquals(List.of("finished"), hook.readNewLines());
-    }
-
-    @Test
-    void readNewLines_longOutput_isReturnedInBatches() throws Exception {
-        scripts.add("upgrade", "seq 100000");
-        RunningHook hook = hooks().start("upgrade");
-        awaitResult(hook);
-
-        List<String> lines = hook.readNewLines();
-
-        assertEquals("1", lines.get(0));
-        assertTrue(lines.size() < 20_000, lines.size() + " lines");
-        assertEquals(
-                lines.size() + 1, Integer.parseInt(hook.readNewLines().get(0)), "lines must not be split or skipped");
-    }
-
-    @Test
-    void sanitize_replacesControlCharactersAndTruncates() {
-        assertEquals("?[31mred?[0m\ttab?", Hooks.sanitize("\u001b[31mred\u001b[0m\ttab\r"));
-        assertEquals("x".repeat(1000), Hooks.sanitize("x".repeat(1000)));
-        // Surrogate pairs are not split.
-        assertEquals(
-                "x".repeat(999) + "\ud83d\ude00 (truncated)",
-                Hooks.sanitize("x".repeat(999) + "\ud83d\ude00\ud83d\ude00"));
-    }
-
-    @Test
-    void findRunning_afterAgentRestart_findsHookButNotExitStatus() throws Exception {
-        scripts.add(
-                "upgrade",
-                "echo started; touch " + scripts.markerFile("started") + "\n" + scripts.awaitMarkerCommand("go")
-                        + "\nexit 7");
-        hooks().start("upgrade");
-        Await.until("the hook starts", TIMEOUT, () -> Files.exists(scripts.markerFile("started")));
-
-        RunningHook recoveredHook = hooks().findRunning("upgrade").orElseThrow();
-        assertEquals(Optional.empty(), recoveredHook.result());
-        assertEquals(List.of("started"), recoveredHook.readNewLines());
-        Files.createFile(scripts.markerFile("go"));
-        HookResult result = awaitResult(recoveredHook);
-        assertFalse(result.succeeded(), "only the parent process gets the exit status");
-        assertTrue(result.message().startsWith("exit status unknown"), result.message());
-        assertEquals(Optional.empty(), hooks().findRunning("upgrade").map(RunningHook::name));
     }
 
     @Test
     void stop_killsLeftoverProcesses() throws Exception {
-        scripts.add("upgrade", "sleep 600 & exit 0");
-        RunningHook hook = hooks().start("upgrade");
+        scripts.add("upload", "sleep 600 & exit 0");
+        RunningHook hook = hooks().start("upload");
         assertTrue(awaitResult(hook).succeeded());
         assertEquals(1, processes().size());
 
-        UnitException e = assertThrows(UnitException.class, () -> hooks().start("upgrade"));
+        UnitException e = assertThrows(UnitException.class, () -> hooks().start("upload"));
         assertTrue(e.getMessage().contains("is still running"), e.getMessage());
         hook.stop(TIMEOUT);
 
@@ -155,9 +102,9 @@ class ChildProcessHooksTest {
 
     @Test
     void start_anotherHookRunning_fails() throws Exception {
-        scripts.add("upgrade", "touch " + scripts.markerFile("started") + "; " + scripts.awaitMarkerCommand("never"));
+        scripts.add("upload", "touch " + scripts.markerFile("started") + "; " + scripts.awaitMarkerCommand("never"));
         scripts.add("another", "touch " + scripts.markerFile("another-ran"));
-        hooks().start("upgrade");
+        hooks().start("upload");
         // The hook is found by its environment, which cannot be read during exec.
         Await.until("the hook starts", TIMEOUT, () -> Files.exists(scripts.markerFile("started")));
 
@@ -165,17 +112,15 @@ class ChildProcessHooksTest {
 
         assertTrue(e.getMessage().contains("is still running"), e.getMessage());
         assertFalse(Files.exists(scripts.markerFile("another-ran")));
-        assertEquals(Optional.of("upgrade"), hooks().findRunning("upgrade").map(RunningHook::name));
     }
 
     @Test
     void start_blocked_doesNotRunHook() throws Exception {
-        scripts.chmod(scripts.add("upgrade", "touch " + scripts.markerFile("ran")), "rwxrwxr-x");
+        scripts.chmod(scripts.add("upload", "touch " + scripts.markerFile("ran")), "rwxrwxr-x");
 
-        UnitException e = assertThrows(UnitException.class, () -> hooks().start("upgrade"));
+        UnitException e = assertThrows(UnitException.class, () -> hooks().start("upload"));
 
-        assertEquals(hooks().blocker("upgrade"), Optional.of(e.getMessage()));
-        assertEquals(Optional.empty(), hooks().findRunning("upgrade").map(RunningHook::name));
+        assertTrue(e.getMessage().contains("is group- or world-writable"), e.getMessage());
         assertFalse(Files.exists(scripts.markerFile("ran")));
     }
 
@@ -195,7 +140,7 @@ class ChildProcessHooksTest {
     }
 
     private static HookResult awaitResult(RunningHook hook) {
-        return Await.until("hook " + hook.name() + " finishes", TIMEOUT, hook::result, Optional::isPresent)
+        return Await.until("the hook finishes", TIMEOUT, hook::result, Optional::isPresent)
                 .orElseThrow();
     }
 }

@@ -9,7 +9,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 record HookScripts(Path directory) {
 
     static HookScripts create(Path parent) throws IOException {
-        Path directory = Files.createDirectories(parent.resolve("hooks.d"));
+        Path directory = Files.createDirectories(parent.resolve("backup.d"));
         // Do not depend on the umask.
         Files.setPosixFilePermissions(directory, PosixFilePermissions.fromString("rwxr-xr-x"));
         return new HookScripts(directory);

@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
 import io.etcdagent.daemon.host.systemd.Hooks.RunningHook;
-import io.etcdagent.systemd.UnitName;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
@@ -26,20 +25,12 @@ import org.junit.jupiter.params.provider.CsvSource;
  */
 class SystemdHooksTest {
 
-    private static final String UNIT = "etcd-agent-hook@up.grade-1.service";
-    private static final String HOOK = "up.grade-1";
+    private static final String UNIT = "etcd-agent-backup@to.s3-1.service";
+    private static final String HOOK = "to.s3-1";
 
     private static final Map<String, String> IDLE = state("inactive", "dead", "success", "0");
     private static final Map<String, String> RUNNING = state("activating", "start", "success", "0");
     private static final Map<String, String> SUCCEEDED = state("active", "exited", "success", "0");
-
-    private static final String JOURNALCTL = """
-            #!/bin/sh
-            case "$*" in
-            *--after-cursor=*) echo "-- cursor: 2" ;;
-            *) printf 'unpacking\\n\\033[1mdone\\033[0m\\n-- cursor: 2\\n' ;;
-            esac
-            """;
 
     @TempDir
     Path directory;
@@ -51,7 +42,7 @@ class SystemdHooksTest {
     void setUp() throws Exception {
         scripts = HookScripts.create(directory);
         scripts.add(HOOK, "");
-        systemd = FakeSystemd.create(directory, JOURNALCTL);
+        systemd = FakeSystemd.create(directory, "");
         systemd.setProperties(IDLE);
         systemd.setPropertiesAfter("start", RUNNING);
     }
@@ -72,31 +63,24 @@ class SystemdHooksTest {
                 "Job",
                 activeState.equals("activating") ? "16" : "",
                 "ControlGroup",
-                idle ? "" : "/system.slice/hook",
-                "InvocationID",
-                idle ? "" : "915e1a15e265471492bef887bc65f0f8");
+                idle ? "" : "/system.slice/hook");
     }
 
     @Test
     void startAndStop_controlTheUnitWithoutBlocking() throws Exception {
         RunningHook hook = hooks().start(HOOK);
 
-        assertEquals(HOOK, hook.name());
         assertEquals(Optional.empty(), hook.result());
         assertEquals(
-                "show --property=ActiveState,SubState,Result,ExecMainStatus,InvocationID,Job,ControlGroup -- " + UNIT,
+                "show --property=ActiveState,SubState,Result,ExecMainStatus,Job,ControlGroup -- " + UNIT,
                 systemd.calls().get(1));
-        RunningHook recoveredHook = hooks().findRunning(HOOK).orElseThrow();
-        assertEquals(Optional.empty(), recoveredHook.result(), "a restarted agent also sees the hook as running");
-
         systemd.setProperties(SUCCEEDED);
         systemd.setPropertiesAfter("stop", IDLE);
         assertEquals(Optional.of(new HookResult(true, "exit status 0")), hook.result());
-        assertEquals(hook.result(), hooks().findRunning(HOOK).orElseThrow().result());
+
         hook.stop(FakeSystemd.TIMEOUT);
 
         assertEquals(List.of("start -- " + UNIT, "stop -- " + UNIT), systemd.mutatingCalls());
-        assertEquals(Optional.empty(), hooks().findRunning(HOOK).map(RunningHook::name));
     }
 
     @ParameterizedTest
@@ -143,7 +127,6 @@ class SystemdHooksTest {
         RunningHook hook = hooks().start(HOOK);
 
         assertEquals(Optional.empty(), hook.result());
-        assertEquals(List.of(), hook.readNewLines());
     }
 
     /** systemd may omit the Job property if there is no job. */
@@ -163,14 +146,13 @@ class SystemdHooksTest {
     }
 
     @Test
-    void stop_unitStillDeactivating_failsAndHookIsStillFound() throws Exception {
+    void stop_unitStillDeactivating_fails() throws Exception {
         RunningHook hook = hooks().start(HOOK);
         systemd.setPropertiesAfter("stop", state("deactivating", "final-sigkill", "timeout", "9"));
 
         UnitException e = assertThrows(UnitException.class, () -> hook.stop(FakeSystemd.TIMEOUT));
 
         assertTrue(e.getMessage().contains("systemctl status " + UNIT), e.getMessage());
-        assertEquals(Optional.of(HOOK), hooks().findRunning(HOOK).map(RunningHook::name));
     }
 
     @Test
@@ -183,7 +165,6 @@ class SystemdHooksTest {
         Files.writeString(procsFile, "");
 
         hook.stop(FakeSystemd.TIMEOUT);
-        assertEquals(Optional.empty(), hooks().findRunning(HOOK).map(RunningHook::name));
     }
 
     @Test
@@ -221,7 +202,6 @@ class SystemdHooksTest {
         assertTrue(e.getMessage().contains("systemctl unmask"), e.getMessage());
         assertFalse(e.getMessage().contains("may still be running"), e.getMessage());
         assertEquals(List.of("start -- " + UNIT, "stop -- " + UNIT), systemd.mutatingCalls());
-        assertEquals(Optional.empty(), hooks().findRunning(HOOK).map(RunningHook::name));
     }
 
     @Test
@@ -235,14 +215,6 @@ class SystemdHooksTest {
     }
 
     @Test
-    void readNewLines_sanitizesJournalOutput() throws Exception {
-        RunningHook hook = hooks().start(HOOK);
-
-        assertEquals(List.of("unpacking", "?[1mdone?[0m"), hook.readNewLines());
-        assertEquals(List.of(), hook.readNewLines());
-    }
-
-    @Test
     void blocker_unitOrFileUnavailable_isReported() throws Exception {
         assertEquals(Optional.empty(), hooks().blocker(HOOK));
         assertEquals(List.of("show --property=LoadState -- " + UNIT), systemd.calls());
@@ -250,7 +222,7 @@ class SystemdHooksTest {
         systemd.setProperties(Map.of("LoadState", "masked"));
         assertBlocked("(masked)");
         systemd.setProperties(Map.of("LoadState", "not-found"));
-        assertBlocked("Template unit etcd-agent-hook@.service not found");
+        assertBlocked("Template unit etcd-agent-backup@.service not found");
         assertThrows(UnitException.class, () -> hooks().start(HOOK));
         assertEquals(List.of(), systemd.mutatingCalls());
         systemd.failCommand("show", "Failed to connect to bus: No such file");
@@ -262,84 +234,14 @@ class SystemdHooksTest {
         assertEquals(callCount, systemd.calls().size(), "the file is checked before systemd is queried");
     }
 
-    @Test
-    void blocker_reboot_requiresHookAndEnabledEtcdUnit() throws Exception {
-        assertBlocked("run as root: install -m 0755 /usr/share/doc/", "reboot");
-        scripts.add("reboot", "");
-        systemd.setProperties(Map.of("LoadState", "loaded", "UnitFileState", "disabled"));
-        assertBlocked("systemctl enable etcd.service", "reboot-if-required");
-
-        systemd.setProperties(Map.of("LoadState", "loaded", "UnitFileState", "enabled"));
-
-        assertEquals(Optional.empty(), hooks().blocker("reboot"));
-        assertEquals(Optional.empty(), hooks().blocker("reboot-if-required"));
-    }
-
-    @Test
-    void skipReason_rebootIfRequired_dependsOnPendingReboot() throws Exception {
-        Path stat = Files.createDirectory(directory.resolve("proc")).resolve("stat");
-        Files.writeString(stat, "cpu 1 2 3\nbtime 1700000000\n");
-        assertEquals(Optional.empty(), hooks().skipReason("reboot"));
-        assertTrue(hooks().skipReason("reboot-if-required").isPresent());
-
-        Path boot = Files.createDirectory(directory.resolve("boot"));
-        Files.createSymbolicLink(boot.resolve("vmlinuz.old"), Path.of("vmlinuz-6.1.0-27-amd64"));
-        assertTrue(hooks().skipReason("reboot-if-required").isPresent());
-        Files.writeString(boot.resolve("vmlinuz-6.1.0-28-amd64"), "");
-        assertEquals(Optional.empty(), hooks().skipReason("reboot-if-required"));
-        Files.writeString(stat, "btime 99999999999\n");
-        assertTrue(hooks().skipReason("reboot-if-required").isPresent());
-
-        stubNeedrestart("echo NEEDRESTART-KSTA: 1");
-        assertTrue(hooks().skipReason("reboot-if-required").isPresent());
-        stubNeedrestart("echo NEEDRESTART-KSTA: 3");
-        assertEquals(Optional.empty(), hooks().skipReason("reboot-if-required"));
-        stubNeedrestart("exit 1");
-        assertThrows(UnitException.class, () -> hooks().skipReason("reboot-if-required"));
-
-        Files.createFile(Files.createDirectory(directory.resolve("run")).resolve("reboot-required"));
-        assertEquals(Optional.empty(), hooks().skipReason("reboot-if-required"));
-    }
-
-    /** Installs a stub, because the real needrestart would inspect the kernel of the test machine. */
-    private void stubNeedrestart(String script) throws Exception {
-        Path program = Files.createDirectories(directory.resolve("usr/sbin")).resolve("needrestart");
-        Files.writeString(program, "#!/bin/sh\n" + script + "\n");
-        assertTrue(program.toFile().setExecutable(true));
-    }
-
-    /**
-     * The hook triggers a shutdown, which stops the hook. If this were treated as a failure, the agent would start
-     * etcd.
-     */
-    @Test
-    void result_rebootHookStoppedByShutdown_isSuccess() throws Exception {
-        scripts.add("reboot", "");
-        systemd.setProperties(Map.of("LoadState", "loaded", "UnitFileState", "enabled", "ActiveState", "inactive"));
-        RunningHook hook = hooks().start("reboot");
-        systemd.setProperties(IDLE);
-
-        assertTrue(hook.result().orElseThrow().succeeded());
-    }
-
     private void assertBlocked(String expected) throws Exception {
-        assertBlocked(expected, HOOK);
-    }
-
-    private void assertBlocked(String expected, String hookName) throws Exception {
-        String blocker = hooks().blocker(hookName).orElse("none");
+        String blocker = hooks().blocker(HOOK).orElse("none");
         assertTrue(blocker.contains(expected), blocker);
     }
 
     private SystemdHooks hooks() throws Exception {
         int uid = (Integer) Files.getAttribute(directory, "unix:uid");
         return new SystemdHooks(
-                HookType.RESTART,
-                new HookDirectory(scripts.directory(), Set.of(uid)),
-                Optional.of(new UnitName("etcd.service")),
-                new PendingReboot(directory),
-                systemd.systemctl(),
-                systemd.journalctl(),
-                systemd.controlGroups());
+                new HookDirectory(scripts.directory(), Set.of(uid)), systemd.systemctl(), systemd.controlGroups());
     }
 }

@@ -65,7 +65,7 @@ class AbsenceTrackerTest {
     }
 
     @Test
-    void update_longHookOnReachableHost_isNotReported() {
+    void update_longRestartOnReachableHost_isNotReported() {
         recordDisruption(OperationKind.RESTART);
         update(0, ClusterFixture.of(3).unreachable(3));
         assertEquals(Map.of(), update(600, ClusterFixture.of(3).unreachable(3)));

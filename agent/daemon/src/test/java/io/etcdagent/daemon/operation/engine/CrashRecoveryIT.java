@@ -11,7 +11,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
+import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -24,7 +24,6 @@ import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.daemon.testing.TestConnections;
@@ -44,6 +43,7 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests crash recovery with the disruption record stored in a real etcd. Each observation advances the clock. */
 @ExtendWith(SharedClusterExtension.class)
@@ -62,7 +62,6 @@ class CrashRecoveryIT {
     private final TestConnections connections = TestConnections.plain();
     private final EngineFixture fixture;
     private final RecordingUnit unit = new RecordingUnit(now::get);
-    private final FakeHooks hooks = new FakeHooks();
     private boolean memberHealthy;
 
     CrashRecoveryIT(LocalCluster cluster) {
@@ -228,7 +227,7 @@ class CrashRecoveryIT {
     @CsvSource({"RECOVER, true, 0", "REBUILD, true, 0", "RECOVER, false, 1", "REBUILD, false, 1"})
     void reconcile_uncommittedMembershipChange_restoresUnitState(
             OperationKind kind, boolean wasDown, int expectedStarts) throws Exception {
-        store.checkpoint = Optional.of(EngineFixture.checkpoint(kind, Phase.STOP, null, null)
+        store.checkpoint = Optional.of(EngineFixture.checkpoint(kind, Phase.STOP, null)
                 .withBaseline(new OperationCheckpoint.Baseline(wasDown, List.of(), 0)));
 
         reconcile(newCrashRecovery());
@@ -239,8 +238,8 @@ class CrashRecoveryIT {
 
     @Test
     void reconcile_membersDifferAfterReboot_failsVerification() throws Exception {
-        store.checkpoint = Optional.of(
-                EngineFixture.checkpoint(OperationKind.REBOOT_LOCK, Phase.STOPPED, null, null, "previous-boot")
+        store.checkpoint =
+                Optional.of(EngineFixture.checkpoint(OperationKind.REBOOT_LOCK, Phase.STOPPED, null, "previous-boot")
                         .withBaseline(new OperationCheckpoint.Baseline(false, List.of("abc"), 0)));
         memberHealthy = true;
 
@@ -297,14 +296,14 @@ class CrashRecoveryIT {
 
     /** Writes the checkpoint and the record of an agent that crashed in the given phase. */
     private void simulateCrash(OperationKind kind, Phase phase) throws Exception {
-        store.checkpoint = Optional.of(checkpoint(kind, phase, "run-2", null));
+        store.checkpoint = Optional.of(checkpoint(kind, phase, "run-2"));
         fixture.writeRecord(kind, phase);
     }
 
     /** systemd restarts etcd after a crash, so a new invocation does not prove that the stop took effect. */
     @Test
     void reconcile_autoRestartAfterRevertedStop_staysReverted() throws Exception {
-        store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
+        store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2"));
         CrashRecovery crashRecovery = newCrashRecovery();
         assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
 
@@ -316,52 +315,58 @@ class CrashRecoveryIT {
     /** The result must be {@code Maintenance} even if the checkpoint cannot be written, or a start would be refused. */
     @Test
     void reconcile_completedStopAndDiskFull_keepsMemberDown() throws Exception {
-        store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2", null));
+        store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2"));
         store.full = true;
         unit.stopAndRefuseStarts();
 
         assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
     }
 
-    @Test
-    void reconcile_hookStateIntermittentlyUnreadable_doesNotStartEtcd() throws Exception {
-        store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reseed"));
-        hooks.start("reseed");
-        CrashRecovery crashRecovery = newCrashRecovery();
-
-        for (boolean available : List.of(false, true, false)) {
-            hooks.setAvailable(available);
-            assertInstanceOf(PendingWork.Cleanup.class, reconcile(crashRecovery));
-            now.addAndGet(Duration.ofSeconds(20).toNanos());
-        }
-
-        assertEquals(0, unit.startCount());
+    /** Leaves the checkpoint and the record of version 0.5.0 in its phase "hook". */
+    private void simulateCrashOfPreviousRelease(String kind, String hookField, String bootId) throws Exception {
+        String checkpoint =
+                """
+    {"version":1,"operationId":"op-1","kind":"%s","state":"running","phase":"hook","clusterId":"%s",\
+    "memberId":"%s","previousInvocationId":"run-1","bootId":"%s","settleMillis":0,"overrides":[],%s\
+    "reason":"test","requestedBy":"tester","startedAt":"2026-11-23T03:00:00Z","oldDataRedundant":false,\
+    "allowOutage":false}""".formatted(kind, NODE.cluster().hex(), NODE.member().hex(), bootId, hookField);
+        store.checkpoint = Optional.of(VersionedJson.read(checkpoint, OperationCheckpoint.class, "the checkpoint"));
+        fixture.writeRecord(
+                """
+    {"version":1,"operation":"op-1","kind":"%s","clusterId":"%s","memberId":"%s","memberName":"m1",\
+    "host":"host1","phase":"hook","reason":"test","requestedBy":"tester","since":"2026-11-23T03:00:00Z"}""".formatted(kind, NODE.cluster().hex(), NODE.member().hex()));
     }
 
-    /** The host can shut down at any moment, so the disruption record must remain in place. */
-    @Test
-    void reconcile_rebootPending_doesNotStartEtcd() throws Exception {
-        store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot"));
-        hooks.start("reboot");
-        hooks.setResult(Optional.of(new HookResult(true, "exit status 0")));
+    @ParameterizedTest
+    @CsvSource({"patch, current-boot, true", "patch, current-boot, false", "reboot, previous-boot, true"})
+    void reconcile_restartWithHookOfPreviousRelease_startsEtcd(String hook, String bootId, boolean hasCheckpoint)
+            throws Exception {
+        simulateCrashOfPreviousRelease("restart", "\"hook\":\"" + hook + "\",", bootId);
+        store.checkpoint = store.checkpoint.filter(checkpoint -> hasCheckpoint);
+        unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Cleanup.class, reconcile(newCrashRecovery()));
+        reconcile(newCrashRecovery());
+        assertEquals(1, unit.startCount());
+        assertTrue(fixture.hasRecord());
 
-        assertEquals(0, unit.startCount());
-    }
-
-    @Test
-    void reconcile_afterRebootHook_succeedsOnceHealthy() throws Exception {
-        simulateCrash(OperationKind.RESTART, Phase.HOOK);
-        store.checkpoint =
-                Optional.of(checkpoint(OperationKind.RESTART, Phase.HOOK, "run-1", "reboot", "previous-boot"));
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(newCrashRecovery()));
+        unit.resume();
         memberHealthy = true;
-
         assertEquals(new PendingWork.None(), reconcile(newCrashRecovery()));
-
-        assertEquals(OperationState.SUCCEEDED, store.checkpoint.orElseThrow().state());
+        assertFalse(store.checkpoint.filter(OperationCheckpoint::isRunning).isPresent());
         assertFalse(fixture.hasRecord());
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void reconcile_stopOfPreviousRelease_keepsMemberDown(boolean hasCheckpoint) throws Exception {
+        simulateCrashOfPreviousRelease("stop", "", EngineFixture.BOOT_ID);
+        store.checkpoint = store.checkpoint.filter(checkpoint -> hasCheckpoint);
+        unit.stopAndRefuseStarts();
+
+        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
+
+        assertEquals(0, unit.startCount());
+        assertTrue(fixture.hasRecord());
     }
 
     @Test
@@ -373,8 +378,7 @@ class CrashRecoveryIT {
         assertEquals(0, unit.startCount());
 
         memberHealthy = false;
-        store.checkpoint =
-                Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.STOPPED, "run-1", null, "previous-boot"));
+        store.checkpoint = Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.STOPPED, "run-1", "previous-boot"));
         assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
         memberHealthy = true;
 
@@ -400,7 +404,7 @@ class CrashRecoveryIT {
     /** The quorum may depend on this member. */
     @Test
     void reconcile_interruptedRecoveryWithoutQuorum_startsEtcd() throws Exception {
-        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null));
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1"));
 
         assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcileWithoutQuorum());
 
@@ -410,8 +414,8 @@ class CrashRecoveryIT {
     /** The quorum may depend on this member, and a start is allowed only if the pending work is {@code Maintenance}. */
     @Test
     void reconcile_recoveryOfStoppedMemberWithoutQuorum_allowsStart() throws Exception {
-        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null)
-                .withPrevious(checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1", null)));
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1")
+                .withPrevious(checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1")));
 
         assertInstanceOf(PendingWork.Maintenance.class, reconcileWithoutQuorum());
 
@@ -451,7 +455,7 @@ class CrashRecoveryIT {
     @Test
     void resumeRecovery_noMemberList_doesNotRemoveMember() throws Exception {
         fixture.writeRecord(OperationKind.RECOVER, Phase.REMOVE);
-        OperationCheckpoint removal = checkpoint(OperationKind.RECOVER, Phase.REMOVE, "run-1", null)
+        OperationCheckpoint removal = checkpoint(OperationKind.RECOVER, Phase.REMOVE, "run-1")
                 .withReplacement(new ReplacementPlan(NODE.member().hex(), null, false));
         TestEngine engine = fixture.newEngine(
                 unit, () -> ClusterFixture.of(3).noMemberList().observation(), store, time);
@@ -478,10 +482,9 @@ class CrashRecoveryIT {
                 .save(0);
         for (Phase phase : List.of(Phase.REMOVE, Phase.MOVE_ASIDE)) {
             fixture.writeRecord(OperationKind.RECOVER, phase);
-            OperationCheckpoint interrupted = checkpoint(OperationKind.RECOVER, phase, "run-1", null)
+            OperationCheckpoint interrupted = checkpoint(OperationKind.RECOVER, phase, "run-1")
                     .withReplacement(new ReplacementPlan(ClusterFixture.id(7).hex(), null, false));
             TestEngine engine = fixture.newEngine(unit, this::observe, store, acceleratedTime)
-                    .withHooks(hooks)
                     .withDataDirectory(directory)
                     .withConfiguredMember(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)));
 
@@ -495,7 +498,7 @@ class CrashRecoveryIT {
     @Test
     void resumeRecovery_startRefused_doesNotRearmTimer() throws Exception {
         fixture.writeRecord(OperationKind.RECOVER, Phase.CATCH_UP);
-        OperationCheckpoint interrupted = checkpoint(OperationKind.RECOVER, Phase.CATCH_UP, "run-1", null)
+        OperationCheckpoint interrupted = checkpoint(OperationKind.RECOVER, Phase.CATCH_UP, "run-1")
                 .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
         unit.stopAndRefuseStarts();
 
@@ -528,13 +531,11 @@ class CrashRecoveryIT {
     }
 
     private void simulateCrashDuringVerify() {
-        store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null));
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1"));
     }
 
     private CrashRecovery newCrashRecovery() {
-        return fixture.newEngine(unit, this::observe, store, time)
-                .withHooks(hooks)
-                .newCrashRecovery();
+        return fixture.newEngine(unit, this::observe, store, time).newCrashRecovery();
     }
 
     /** Observes a single-member cluster whose member is either healthy or unreachable. */

@@ -53,7 +53,7 @@ class CrashRecoveryPolicyTest {
             @Nullable Phase recordPhase,
             @Nullable ActiveState unit,
             Action expected) {
-        OperationCheckpoint latest = phase == null ? null : checkpoint(kind, phase, STOPPED_INVOCATION, null);
+        OperationCheckpoint latest = phase == null ? null : checkpoint(kind, phase, STOPPED_INVOCATION);
         if (latest != null && state != null && state != OperationState.RUNNING) {
             latest = latest.end(state, OperationOutcome.UNKNOWN);
         }
@@ -69,34 +69,32 @@ class CrashRecoveryPolicyTest {
 
     @ParameterizedTest
     @CsvSource({
-        // kind, phase, hook, verified, rebooted, current invocation, outcome
-        "RESTART,RESCUE_TIMER,,true,false,2,NO_EFFECT",
-        "RESTART,RECORD,reboot,true,true,2,NO_EFFECT",
-        "RESTART,STOP,,true,false,1,NO_EFFECT",
-        "RESTART,STOP,,false,false,1,NO_EFFECT",
-        "RESTART,STOP,,true,false,2,RESTARTED",
-        "RESTART,STOP,,true,false,,UNKNOWN",
-        "RESTART,STOP,patch,true,false,2,RESTARTED",
-        "RESTART,HOOK,patch,true,true,2,RESTARTED",
-        "RESTART,HOOK,reboot,true,false,2,RESTARTED",
-        "RESTART,HOOK,reboot,true,true,2,COMPLETED",
-        "RESTART,HOOK,reboot,false,true,2,FAILED_VERIFICATION",
-        "RESTART,VERIFY,,true,false,,RESTARTED",
-        "RESTART,VERIFY,,false,false,2,FAILED_VERIFICATION",
-        "GUARD,RECORD,,true,false,1,NO_EFFECT",
-        "GUARD,STOPPED,,true,false,1,COMPLETED",
-        "REBOOT_LOCK,START,,true,true,2,COMPLETED",
-        "DEFRAGMENT,DEFRAGMENT,,true,false,1,UNKNOWN"
+        // kind, phase, verified, rebooted, current invocation, outcome
+        "RESTART,RESCUE_TIMER,true,false,2,NO_EFFECT",
+        "RESTART,RECORD,true,true,2,NO_EFFECT",
+        "RESTART,STOP,true,false,1,NO_EFFECT",
+        "RESTART,STOP,false,false,1,NO_EFFECT",
+        "RESTART,STOP,true,false,2,RESTARTED",
+        "RESTART,STOP,true,false,,UNKNOWN",
+        "RESTART,STOPPED,true,true,2,RESTARTED",
+        "STOP_FOR_REBOOT,STOPPED,true,true,2,COMPLETED",
+        "STOP_FOR_REBOOT,STOPPED,false,true,2,FAILED_VERIFICATION",
+        "STOP_FOR_UPGRADE,STOPPED,true,true,2,COMPLETED",
+        "RESTART,VERIFY,true,false,,RESTARTED",
+        "RESTART,VERIFY,false,false,2,FAILED_VERIFICATION",
+        "GUARD,RECORD,true,false,1,NO_EFFECT",
+        "GUARD,STOPPED,true,false,1,COMPLETED",
+        "REBOOT_LOCK,START,true,true,2,COMPLETED",
+        "DEFRAGMENT,DEFRAGMENT,true,false,1,UNKNOWN"
     })
     void outcome_interruptedOperation_followsCheckpointAndUnit(
             OperationKind kind,
             Phase phase,
-            @Nullable String hook,
             boolean verified,
             boolean rebooted,
             @Nullable String invocationId,
             OperationOutcome expected) {
-        OperationCheckpoint running = checkpoint(kind, phase, STOPPED_INVOCATION, hook);
+        OperationCheckpoint running = checkpoint(kind, phase, STOPPED_INVOCATION);
 
         assertEquals(
                 expected, CrashRecoveryPolicy.outcome(running, verified, rebooted, Optional.ofNullable(invocationId)));
@@ -104,7 +102,7 @@ class CrashRecoveryPolicyTest {
 
     @Test
     void outcome_etcdOutlivedItsUnit_isNoRestart() {
-        OperationCheckpoint running = checkpoint(OperationKind.RESTART, Phase.STOP, STOPPED_INVOCATION, null)
+        OperationCheckpoint running = checkpoint(OperationKind.RESTART, Phase.STOP, STOPPED_INVOCATION)
                 .afterIneffectiveStop();
 
         assertEquals(OperationOutcome.UNKNOWN, CrashRecoveryPolicy.outcome(running, true, false, Optional.of("2")));

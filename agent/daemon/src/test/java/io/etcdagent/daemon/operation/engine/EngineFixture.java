@@ -61,14 +61,13 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
     }
 
     /** Returns the checkpoint of an agent that crashed in the given phase of operation op-1. */
-    public static OperationCheckpoint checkpoint(
-            OperationKind kind, Phase phase, @Nullable String invocationId, @Nullable String hook) {
-        return checkpoint(kind, phase, invocationId, hook, BOOT_ID);
+    public static OperationCheckpoint checkpoint(OperationKind kind, Phase phase, @Nullable String invocationId) {
+        return checkpoint(kind, phase, invocationId, BOOT_ID);
     }
 
     public static OperationCheckpoint checkpoint(
-            OperationKind kind, Phase phase, @Nullable String invocationId, @Nullable String hook, String bootId) {
-        return OperationCheckpoint.of("op-1", request(kind).withHook(hook), REQUESTER, NODE, bootId, STARTED_AT)
+            OperationKind kind, Phase phase, @Nullable String invocationId, String bootId) {
+        return OperationCheckpoint.of("op-1", request(kind), REQUESTER, NODE, bootId, STARTED_AT)
                 .withPhase(phase)
                 .withPreviousInvocationId(invocationId);
     }
@@ -110,9 +109,11 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
     }
 
     void writeRecord(OperationKind kind, Phase phase) throws EtcdException {
-        etcd().commit(
-                        Transaction.begin().put(KEYS.disruption(), VersionedJson.write(disruption(kind, phase))),
-                        callTimeout);
+        writeRecord(VersionedJson.write(disruption(kind, phase)));
+    }
+
+    void writeRecord(String json) throws EtcdException {
+        etcd().commit(Transaction.begin().put(KEYS.disruption(), json), callTimeout);
     }
 
     void removeRecord() throws EtcdException {

@@ -103,8 +103,8 @@ final class OperationHistoryTest {
     @Test
     void resultAfterAgentRestart_followsCheckpointAndPendingWork() {
         PendingWork noPendingWork = new PendingWork.None();
-        OperationCheckpoint interrupted = checkpoint(OperationKind.RESTART, Phase.START, null, null);
-        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.STOPPED, null, null);
+        OperationCheckpoint interrupted = checkpoint(OperationKind.RESTART, Phase.START, null);
+        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.STOPPED, null);
 
         assertOutcome(
                 OperationState.SUCCEEDED,
@@ -134,7 +134,7 @@ final class OperationHistoryTest {
         assertOutcome(
                 OperationState.SUCCEEDED,
                 "m1 was rebooted and is healthy",
-                checkpoint(OperationKind.RESTART, Phase.CLEANUP, null, "reboot")
+                checkpoint(OperationKind.STOP_FOR_REBOOT, Phase.CLEANUP, null)
                         .end(OperationState.SUCCEEDED, OperationOutcome.COMPLETED),
                 noPendingWork);
         assertOutcome(

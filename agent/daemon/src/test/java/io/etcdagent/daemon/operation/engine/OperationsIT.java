@@ -202,7 +202,7 @@ class OperationsIT {
     @Test
     void submit_rightAfterCleanup_waitsInsteadOfRefusing() throws Exception {
         observationLatch.countDown();
-        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.SNAPSHOT, null, null));
+        store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.CHECK, null));
         try (Operations operations = startIdle(fixture.newEngine(unit, this::observe, store, new SystemTime()))) {
             submitDryRun(operations, OperationKind.RESTART);
 
@@ -217,7 +217,7 @@ class OperationsIT {
 
     /** Starts an agent that crashed in the given phase. etcd is unreachable. */
     private Operations startWithCheckpoint(OperationKind kind, Phase phase, Time time) {
-        store.checkpoint = Optional.of(checkpoint(kind, phase, null, null));
+        store.checkpoint = Optional.of(checkpoint(kind, phase, null));
         Operations operations = EngineFixture.unreachable(connections, CALL_TIMEOUT)
                 .newEngine(unit, this::observe, store, time)
                 .withConfiguredMember(ClusterFixture.configured("m1", Optional.empty(), ClusterFixture.peerUrl(1)))

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.decision.diagnosis.Advisor;
 import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.decision.preflight.PendingRestart;
 import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
@@ -18,8 +19,8 @@ import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.Network;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
-import io.etcdagent.daemon.host.systemd.Hooks;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.observation.cluster.ConfiguredMember;
@@ -28,7 +29,6 @@ import io.etcdagent.daemon.observation.probe.OtherClusterDetector;
 import io.etcdagent.daemon.observation.rollback.RollbackDetector;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
-import io.etcdagent.daemon.operation.HookRunner;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationEvents;
@@ -48,7 +48,6 @@ import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.testing.ClusterFixture;
-import io.etcdagent.daemon.testing.FakeHooks;
 import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.NextStep;
@@ -83,7 +82,6 @@ public final class TestEngine {
     private final LocalEtcd localEtcd;
     private final Coordination coordination;
     private final MemberLifecycle lifecycle;
-    private HookRunner hookRunner = new HookRunner(new FakeHooks(), TIMEOUT);
     private @Nullable ConfiguredMember configuredMember;
     private Optional<DataDirectory> dataDirectory = Optional.empty();
 
@@ -111,11 +109,6 @@ public final class TestEngine {
                 store);
         this.lifecycle = new MemberLifecycle(
                 localEtcd, observer, ADVISOR, connections, view -> List.of(), coordination, TIMEOUT, time);
-    }
-
-    TestEngine withHooks(Hooks hooks) {
-        hookRunner = new HookRunner(hooks, TIMEOUT);
-        return this;
     }
 
     public TestEngine withConfiguredMember(ConfiguredMember member) {
@@ -165,7 +158,13 @@ public final class TestEngine {
                 coordination,
                 lifecycle,
                 gates,
-                hookRunner);
+                new UpgradeCheck(
+                        () -> {
+                            throw new UnitException("There is no unit file");
+                        },
+                        Optional::empty,
+                        time),
+                () -> false);
     }
 
     public OperationCatalog newCatalog() {

@@ -113,7 +113,7 @@ final class MemberReplacementTest {
 
     /** Returns a replacement that resumes after the new member has joined. */
     private MemberReplacement replacement() {
-        OperationCheckpoint checkpoint = EngineFixture.checkpoint(OperationKind.RECOVER, Phase.COMPARE, null, null)
+        OperationCheckpoint checkpoint = EngineFixture.checkpoint(OperationKind.RECOVER, Phase.COMPARE, null)
                 .withReplacement(new ReplacementPlan(null, NODE.member().hex(), false));
         MemberReplacement replacement = (MemberReplacement) engine().newOperation(checkpoint);
         onSleep = replacement::acknowledge;

@@ -24,7 +24,7 @@ class OperationCheckpointTest {
 
     private static Set<Phase> matchingPhases(OperationKind kind, Predicate<OperationCheckpoint> rule) {
         return EnumSet.allOf(Phase.class).stream()
-                .filter(phase -> rule.test(checkpoint(kind, phase, "run-1", null)))
+                .filter(phase -> rule.test(checkpoint(kind, phase, "run-1")))
                 .collect(Collectors.toSet());
     }
 
@@ -78,7 +78,7 @@ class OperationCheckpointTest {
     @EnumSource(OperationKind.class)
     void finishedOperation_leavesNoPendingWork(OperationKind kind) {
         OperationCheckpoint finished =
-                checkpoint(kind, Phase.STOP, "run-1", null).end(OperationState.FAILED, OperationOutcome.UNKNOWN);
+                checkpoint(kind, Phase.STOP, "run-1").end(OperationState.FAILED, OperationOutcome.UNKNOWN);
 
         assertEquals(Optional.empty(), finished.findUnfinished());
         assertFalse(finished.keepsMemberDown()
@@ -89,8 +89,8 @@ class OperationCheckpointTest {
     /** An agent that crashes during the recovery must not start a member that is stopped for maintenance. */
     @Test
     void keepsMemberDown_uncommittedRecovery_inheritsFromPreviousStop() {
-        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1", null);
-        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1", null);
+        OperationCheckpoint stop = checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1");
+        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1");
 
         assertTrue(recovery.withPrevious(stop).keepsMemberDown());
         assertFalse(recovery.keepsMemberDown());

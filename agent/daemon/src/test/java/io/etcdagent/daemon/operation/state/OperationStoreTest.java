@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.state;
 
 import static io.etcdagent.daemon.operation.engine.EngineFixture.checkpoint;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -22,7 +23,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 class OperationStoreTest {
 
-    private static final OperationCheckpoint STOP = checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1", null);
+    private static final OperationCheckpoint STOP = checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1");
 
     @TempDir
     Path directory;
@@ -30,7 +31,7 @@ class OperationStoreTest {
     @Test
     void read_afterWrite_returnsSameCheckpoint() throws OperationStoreException {
         assertEquals(Optional.empty(), store("checkpoint").read());
-        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.MOVE_ASIDE, null, null)
+        OperationCheckpoint recovery = checkpoint(OperationKind.RECOVER, Phase.MOVE_ASIDE, null)
                 .withReplacement(new ReplacementPlan("8000000000000001", null, false));
         for (OperationCheckpoint checkpoint : List.of(STOP, recovery, recovery.withPrevious(STOP))) {
             store("checkpoint").write(checkpoint);
@@ -39,10 +40,10 @@ class OperationStoreTest {
     }
 
     @Test
-    void read_failedVerificationOfPreviousRelease_hasOutcome() throws Exception {
-        String json = VersionedJson.write(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1", null))
+    void read_failedVerification_hasOutcome() throws Exception {
+        String json = VersionedJson.write(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1"))
                 .replace("running", "failed")
-                .replace("\"phase\":", "\"mismatch\":true,\"outcome\":\"failed-verification\",\"phase\":");
+                .replace("\"phase\":", "\"outcome\":\"failed-verification\",\"phase\":");
         Files.writeString(directory.resolve("checkpoint"), json);
 
         OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
@@ -62,24 +63,23 @@ class OperationStoreTest {
         assertEquals(json, VersionedJson.write(VersionedJson.readStrict(json, JoinPlan.class, "checkpoint")));
     }
 
-    /** Version 0.4.0 writes the field {@code mismatch}, which no longer exists, and lacks {@code allowOutage}. */
+    /** Version 0.5.0 writes the field and the phase {@code hook}. */
     @Test
-    void read_checkpointWithRemovedField_keepsAllOtherFields() throws Exception {
+    void read_checkpointOfPreviousRelease_keepsAllOtherFields() throws Exception {
         String json = """
-                {"version":1,"operationId":"op-2","kind":"recover","state":"running","phase":"queue",\
-                "clusterId":"cdf8","memberId":"11","settleMillis":2000,"overrides":[],"reason":"",\
-                "requestedBy":"uid 0","startedAt":"2026-11-23T12:05:00Z","oldDataRedundant":false,\
-                "previous":{"operationId":"op-1","kind":"stop","state":"running","phase":"hook",\
-                "clusterId":"cdf8","memberId":"11","previousInvocationId":"run-1","settleMillis":2000,\
-                "overrides":[],"reason":"disk","requestedBy":"uid 0","startedAt":"2026-11-23T12:00:00Z",\
-                "oldDataRedundant":false,"mismatch":false},"mismatch":false}""";
+    {"version":1,"operationId":"op-1","kind":"restart","state":"running","phase":"hook",\
+    "clusterId":"cdf8","memberId":"11","previousInvocationId":"run-1","bootId":"b1","settleMillis":2000,\
+    "overrides":[],"hook":"patch","reason":"disk","requestedBy":"uid 0","startedAt":"2026-11-23T12:00:00Z",\
+    "oldDataRedundant":false,"baseline":{"unitDown":false,"members":["11"],"commitIndex":7},\
+    "allowOutage":false,"requestId":"r1","subject":"patch"}""";
         Files.writeString(directory.resolve("checkpoint"), json);
 
         OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
 
-        assertTrue(checkpoint.keepsMemberDown());
+        assertTrue(checkpoint.mayHaveStoppedEtcd());
+        assertFalse(checkpoint.keepsMemberDown());
         assertEquals(
-                json.replace("mismatch", "allowOutage").replace("hook", "stopped"), VersionedJson.write(checkpoint));
+                json.replace("\"hook\":\"patch\",", "").replace("hook", "stopped"), VersionedJson.write(checkpoint));
     }
 
     /** Treating a malformed file as "no operation is running" could leave a member down. */
@@ -110,18 +110,5 @@ class OperationStoreTest {
 
     private OperationStore store(String name) {
         return OperationStore.of(new AtomicFile(directory.resolve(name)));
-    }
-
-    @Test
-    void read_stopForRebuildOfPreviousRelease_getsItsOwnKind() throws Exception {
-        Files.writeString(directory.resolve("checkpoint"), """
-                {"version":1,"operationId":"op-1","kind":"stop","state":"running","phase":"hook","acceptLoss":["m1"],\
-                "clusterId":"cdf8","memberId":"11","settleMillis":2000,"overrides":[],"reason":"",\
-                "requestedBy":"uid 0","startedAt":"2026-11-23T12:00:00Z","oldDataRedundant":false}""");
-
-        OperationCheckpoint checkpoint = store("checkpoint").read().orElseThrow();
-
-        assertTrue(checkpoint.isStopForRebuild());
-        assertTrue(checkpoint.keepsMemberDown());
     }
 }
