@@ -127,7 +127,7 @@ public final class RequestOptions {
     /** The command that runs while etcd is stopped. */
     public static final class CommandParameters {
         @Parameters(
-                paramLabel = "-- COMMAND",
+                paramLabel = "[-- COMMAND]",
                 hideParamSyntax = true,
                 description = "The command to run while etcd is stopped")
         private List<String> words = new ArrayList<>();

@@ -89,9 +89,11 @@ public final class RolloutCommands {
             OperationRequest request = options.toRequest().withIfRequired(restart.isIfRequired());
             List<String> words = command.words(ctl);
             if (!words.isEmpty() || restart.isReboot()) {
-                if (members != null || detach) {
-                    throw usage(
-                            "--members and --detach cannot be used with a command or --reboot. Select the members with --host.");
+                if (members != null) {
+                    throw usage("With a command or --reboot, select the members with --host.");
+                }
+                if (detach) {
+                    throw usage("--detach cannot be used with a command or --reboot.");
                 }
                 return new RestartScreen(ctl, RestartTask.of(request, words, restart.isReboot()))
                         .runOnList(options.isConfirmed());
@@ -305,7 +307,7 @@ public final class RolloutCommands {
     static RolloutRequest toRollout(RolloutKind kind, OperationRequest request) throws CommandException {
         if (request.allowOutage() || (kind == RolloutKind.DEFRAGMENT && request.overrides() != null)) {
             throw usage((request.allowOutage() ? "--allow-outage" : "--override")
-                    + " applies to one member at a time. Run the command on each host.");
+                    + " applies to one member. Run the command on each host, without --cluster or a list in --host.");
         }
         return RolloutRequest.of(kind)
                 .withReason(request.reason())
