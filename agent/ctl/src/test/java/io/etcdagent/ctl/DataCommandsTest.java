@@ -130,9 +130,9 @@ final class DataCommandsTest extends CtlFixture {
         assertOutContains("      50 B            5 B        5  (other keys)\nNext:", result);
     }
 
-    /** The rows of 0.4.0 include each other, so they would add up to too much. */
+    /** Without the totals, the rows would mislead. */
     @Test
-    void prefixes_olderAgent_isReported() throws IOException {
+    void prefixes_responseWithoutUsage_isReported() throws IOException {
         startAgent(lines(HEADER, InspectLine.of(new PrefixSizeView("", false, 12, 3000, null)), TRAILER));
 
         assertEquals(1, assertErrContains("The agent is too old", ctl("prefixes")));

@@ -12,7 +12,6 @@ import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import io.etcdagent.testkit.AgentsSetup;
-import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
@@ -174,7 +173,8 @@ final class EveryCommandIT extends CtlFixture {
     }
 
     private static boolean isExpectedUsageError(Result result) {
-        return result.err().contains("Only root can reboot");
+        // findCommands removes --host, which a command for several hosts asks for once the rest is valid.
+        return result.err().contains("Only root can reboot") || result.err().contains("needs a login over SSH");
     }
 
     /** Returns our commands in a text, with the placeholders and the examples' values replaced as an operator would. */
@@ -190,10 +190,10 @@ final class EveryCommandIT extends CtlFixture {
                         .replaceAll("https?://10\\.\\S+", samples.get("ENDPOINT"))
                         .replaceAll("(?<=--file )\\S+|\\S+\\.db\\b|\\bFILE\\b", samples.get("FILE"))
                         .replaceAll("(?<=--dir )\\S+", samples.get("DIRECTORY"))
-                        .replaceAll("(?<=--hook )\\S+", samples.get("NAME"))
                         .replaceAll("(?<=--members )\\S+|\\b(etcd-\\d|MEMBER)\\b", samples.get("MEMBER"))
                         .replace("<op-id>", samples.get("ID"))
                         .replace("<n>", "1")
+                        .replace("<next>", samples.get("VERSION"))
                         .replace("TEXT", "'my reason'"))
                 .toList();
     }
@@ -215,9 +215,6 @@ final class EveryCommandIT extends CtlFixture {
 
     /** Gives the cluster a past, and returns a valid value for each label of the model. */
     private Map<String, String> samples(GoldenCluster cluster, TestAgent agent) throws Exception {
-        for (TestAgent host : cluster.agents().all()) {
-            Commands.writeScript(host.hookDirectory().resolve("patch"), "true");
-        }
         String socket = "--socket=" + agent.socket();
         Path file = directory.resolve("etcd.db");
         assertEquals(0, ctl(socket, "snapshot", file.toString()).exitCode());
@@ -235,7 +232,7 @@ final class EveryCommandIT extends CtlFixture {
         samples.put("DIRECTORY", agent.dataDirectory().toString());
         samples.put("ENDPOINT", cluster.node(1).agent().endpoint().toString());
         samples.put("MEMBER", cluster.node(1).agent().name());
-        samples.put("NAME", "patch");
+
         samples.put("TYPE", "restart");
         samples.put("VERSION", "3.6.1");
         return samples;

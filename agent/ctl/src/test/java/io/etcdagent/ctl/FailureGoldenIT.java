@@ -6,7 +6,6 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.testkit.AgentsSetup;
-import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.FileTree;
@@ -54,10 +53,9 @@ final class FailureGoldenIT {
             Node node = cluster.node(3);
             Path data = node.agent().dataDirectory().resolve("member");
             Path unmountedPath = cluster.directory().resolve("unmounted");
-            Commands.writeScript(node.agent().hookDirectory().resolve("unmount"), "mv " + data + " " + unmountedPath);
             cluster.beginTranscript("restart-failed");
-            cluster.comment("The hook makes the data unavailable, so etcd must not be started.");
-            cluster.run(node, "restart --hook unmount");
+            cluster.comment("The command makes the data unavailable, so etcd must not be started.");
+            cluster.run(node, "restart -- mv " + data + " " + unmountedPath);
             cluster.run(cluster.node(2), "restart");
             cluster.verify();
         }

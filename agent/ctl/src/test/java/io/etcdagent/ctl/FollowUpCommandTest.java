@@ -86,11 +86,11 @@ class FollowUpCommandTest extends CtlFixture {
 
         assertEquals(
                 OperationRequest.of(OperationKind.RESTART)
-                        .withHook("upgrade")
+                        .withIfRequired(true)
                         .withAllowOutage(true)
                         .withOverrides(List.of("caught-up"))
                         .withReason("my reason"),
-                runFollowUp(refusal, "restart", "--hook", "upgrade"));
+                runFollowUp(refusal, "restart", "--if-required"));
     }
 
     @Test

@@ -220,7 +220,7 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void members_agents_showsVersionOrDash() throws IOException {
-        AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", null, Map.of(), null);
+        AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", Map.of(), null);
         startAgent(
                 json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), false, 0, List.of(agent))));
 
@@ -320,7 +320,12 @@ final class InspectCommandsTest extends CtlFixture {
     @Test
     void backupVerify_failed_suggestsNewBackup() throws IOException {
         startAgent(json(new BackupsView(
-                "/b", null, null, List.of(), new BackupTask("1", OperationState.FAILED, "a.db is corrupt."), null)));
+                "/b",
+                null,
+                null,
+                List.of(),
+                new BackupTask("1", OperationState.FAILED, "a.db is corrupt.", null),
+                null)));
 
         assertEquals(1, assertOutContains("etcd-agentctl backup now", ctl("backup", "verify")));
     }
@@ -329,7 +334,7 @@ final class InspectCommandsTest extends CtlFixture {
     void backupNow_agentRestarted_reportsUnknownResult() throws IOException {
         startAgent(
                 json(new BackupsView(
-                        "/b", null, null, List.of(), new BackupTask("1", OperationState.RUNNING, ""), null)),
+                        "/b", null, null, List.of(), new BackupTask("1", OperationState.RUNNING, "", null), null)),
                 json(new BackupsView("/b", null, null, List.of(), null, null)));
 
         assertEquals(1, assertErrContains("Result unknown", ctl("backup", "now")));

@@ -35,7 +35,7 @@ final class Normalizer implements UnaryOperator<String> {
     private void addNameRules(List<Node> nodes, Path directory, String hostname) {
         addRule(Pattern.quote(directory.toString()) + "/\\d+\\.sock", "/run/etcd-agent/agent.sock");
         addLiteral(directory.toString(), "/tmp");
-        addRule("\\S*/etcd-agents-[^/\\s]+/[^/\\s]+/etcd(?= )", "/usr/bin/etcd");
+        addRule("\\S*/etcd-agents-[^/\\s]+/[^/\\s]+/etcd(?= |\\.\\n)", "/usr/bin/etcd");
         // Tests run etcd as a child process instead of a systemd unit.
         addRule("'?" + Pattern.quote("etcd (run by the agent)") + "'?", "etcd.service");
         for (Node node : nodes) {
@@ -43,7 +43,6 @@ final class Normalizer implements UnaryOperator<String> {
             addLiteral(node.agent().stateDirectory().toString(), "/var/lib/etcd-agent");
             addLiteral(node.agent().etcdLog().toString(), "/var/log/etcd.log");
             addLiteral(node.agent().socket().toString(), "/run/etcd-agent/agent.sock");
-            addLiteral(node.agent().hookDirectory().toString(), "/etc/etcd-agent/hooks.d");
             addLiteral(node.agent().endpoint().getHost(), "10.0.0." + node.number());
             addLiteral(node.agent().name(), "etcd-" + node.number());
             addLiteral(node.memberId(), "<id-" + node.number() + ">");
@@ -71,7 +70,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at|latest:)|--rev) \\d+", "$1 <n>");
         addRule("([rR]evision\":|-r)\\d+", "$1<n>");
         addRule("\\(at least \\d+ entries\\)", "(at least <n> entries)");
-        // The revision columns of keys, watch and tables vary, because the agents also write to etcd.
+        // The revision columns of keys and tables vary, because the agents also write to etcd.
         addRule("(?m)^ +\\d+ +\\d+(?= +\\d+ +[-?] )", "%10s  %10s".formatted("<n>", "<n>"));
         addRule("(?m)^ +\\d+(?=  (PUT|DELETE))", "%10s".formatted("<n>"));
         addRule("(quota: )\\S+ live, \\S+ old revisions, \\S+", "$1<n> live, <n> old revisions, <n>");
@@ -80,7 +79,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("members: etcd-\\d(, etcd-\\d)+", "members: <members>");
         // The real names, by which members are sorted, are not in the order of their replacements.
         addRule("etcd-3( and | or )etcd-2\\b(?! \\()", "etcd-2$1etcd-3");
-        addRule("(?m)^(! +hook-runnable +etcd-3: .*\\n.*\\n)(! +hook-runnable +etcd-1: .*\\n.*\\n)", "$2$1");
+        addRule("etcd-\\d, etcd-\\d, etcd-\\d(?=: )", "etcd-1, etcd-2, etcd-3");
         // Either of two equally healthy members may be chosen.
         addRule(
                 "(move-leader .* to |leadership transferred to |snapshot of |matches that of )etcd-\\d( \\(<id-\\d>\\))?",

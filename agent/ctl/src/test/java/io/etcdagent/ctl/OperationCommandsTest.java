@@ -143,11 +143,9 @@ final class OperationCommandsTest extends CtlFixture {
 
     @Test
     void restart_dryRunWithoutGates_printsOnlyResult() throws IOException {
-        startAgent(json(operation(RESTART, SUCCEEDED, Phase.QUEUE, "No reboot is required.")));
+        startAgent(json(operation(RESTART, SUCCEEDED, Phase.QUEUE, "No restart is required.")));
 
-        assertEquals(
-                new CtlResult(0, "No reboot is required.\n", ""),
-                ctl("restart", "--hook", "reboot-if-required", "--dry-run"));
+        assertEquals(new CtlResult(0, "No restart is required.\n", ""), ctl("restart", "--if-required", "--dry-run"));
     }
 
     @Test
@@ -156,7 +154,7 @@ final class OperationCommandsTest extends CtlFixture {
 
         assertEquals(2, assertErrContains("A command must follow --", ctl("restart", "true")));
         assertEquals(2, assertErrContains("Command not found", ctl("restart", "--", "no-such-program")));
-        assertEquals(2, assertErrContains("cannot be used with --hook", ctl("restart", "--hook", "a", "--", "true")));
+        assertEquals(2, assertErrContains("needs --reboot", ctl("restart", "--if-required", "--", "true")));
         assertEquals(2, assertErrContains("Add -y to confirm", ctl("restart", "--reboot")));
         assertEquals(List.of(), agent.requests());
     }
@@ -172,8 +170,8 @@ final class OperationCommandsTest extends CtlFixture {
 
     @Test
     void everyCommand_notReadOnly_acceptsYes() {
-        Pattern readOnly = Pattern.compile(
-                "health|members|gates|diagnose|lock|history|keys|get|prefixes|watch|leases|users|roles|completion|help|version"
+        Pattern readOnly =
+                Pattern.compile("health|members|diagnose|lock|history|keys|get|prefixes|leases|completion|help|version"
                         + "|alarms( list)?|backup( list| verify)?|rollout( status| watch)?|(db|wal|reboot-lock)( .*)?");
 
         commands()

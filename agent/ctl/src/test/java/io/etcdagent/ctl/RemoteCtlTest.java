@@ -16,7 +16,7 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Tests {@code --host}, the TLS options and their environment variables. */
 final class RemoteCtlTest extends CtlFixture {
@@ -139,7 +139,25 @@ final class RemoteCtlTest extends CtlFixture {
         setVariables("");
 
         assertUsageError("etcd-agentctl --host db1 stop", "restart --host db1 -- true");
-        assertUsageError("etcd-agentctl --host db2 start", "restart --host ssh://db1,db2 -- true");
+        assertUsageError("etcd-agentctl --host db1 start", "restart --host db1 -- true");
+    }
+
+    @Test
+    void restart_commandAndListWithTlsHost_suggestsSshForAll() {
+        setVariables("");
+
+        assertUsageError(
+                "etcd-agentctl restart --host ssh://db1,ssh://db2 -- true", "restart --host ssh://db1,db2 -- true");
+    }
+
+    @Test
+    void upgrade_listOverTls_suggestsCommandThatGetsAsFarAsSsh() {
+        CtlResult result = ctl(("upgrade 3.6.17 --yes --host db1.invalid:2390,db2.invalid --cert " + client.cert()
+                        + " --key " + client.key() + " --cacert " + ca.certificateFile() + " -- true")
+                .split(" ", -1));
+
+        String[] suggested = CtlRun.split(result.err().replaceFirst("(?s).*\\setcd-agentctl ", ""));
+        assertEquals(6, assertErrContains("ssh://db1.invalid", ctl(suggested)));
     }
 
     @Test
@@ -147,7 +165,6 @@ final class RemoteCtlTest extends CtlFixture {
         assertUsageError(
                 "one of ssh://e1, ssh://e2: etcd-agentctl recover --yes --host HOST",
                 "recover --yes --host ssh://e1,ssh://e2");
-        assertUsageError("etcd-agentctl --host ssh://e1 rolling-restart", "restart --host ssh://e1,ssh://e2");
         assertUsageError("lists a host twice", "health --host ssh://e1,ssh://e1");
     }
 
@@ -184,15 +201,15 @@ final class RemoteCtlTest extends CtlFixture {
     }
 
     @ParameterizedTest
-    @CsvSource({"--yes, reboot", "--if-required --dry-run, reboot-if-required"})
-    void reboot_overTls_requestsHook(String options, String hook) throws Exception {
+    @ValueSource(strings = {"--yes", "--if-required --dry-run"})
+    void reboot_overTls_sendsNoRequest(String options) throws Exception {
         try (FakeTlsAgent agent = new FakeTlsAgent(server, ca.certificateFile(), ResponseFixtures.REFUSAL)) {
-            setVariables("127.0.0.1:" + agent.port());
+            assertUsageError(
+                    "A reboot needs a login over SSH",
+                    "restart --reboot " + options + " --host 127.0.0.1:" + agent.port() + " --cert " + client.cert()
+                            + " --key " + client.key() + " --cacert " + ca.certificateFile());
 
-            ctl(("restart --reboot " + options).split(" ", -1));
-
-            String body = agent.requests().get(0).body();
-            assertTrue(body.startsWith("{\"kind\":\"restart\",\"hook\":\"" + hook + "\","), body);
+            assertEquals(List.of(), agent.requests());
         }
     }
 }

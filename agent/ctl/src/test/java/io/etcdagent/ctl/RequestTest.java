@@ -44,9 +44,8 @@ final class RequestTest extends CtlFixture {
         return Stream.of(
                 arguments("restart", restart),
                 arguments(
-                        "restart --reason 'new certificates' --hook upgrade --settle 2s --override no-alarm",
+                        "restart --reason 'new certificates' --settle 2s --override no-alarm",
                         restart.withReason("new certificates")
-                                .withHook("upgrade")
                                 .withSettleSeconds(2.0)
                                 .withOverrides(List.of("no-alarm"))),
                 arguments("restart --if-required", restart.withIfRequired(true)),
@@ -88,21 +87,16 @@ final class RequestTest extends CtlFixture {
                 arguments(
                         "rolling-restart --if-required --dry-run",
                         rollingRestart.withIfRequired(true).withDryRun(true)),
+                arguments("rolling-restart -y --detach --reason test", rollingRestart.withReason("test")),
                 arguments(
-                        "rolling-restart -y --detach --window 'Sat 02:00-05:00' --reason test",
-                        rollingRestart.withWindow("Sat 02:00-05:00").withReason("test")),
+                        "rolling-restart -y --members 'etcd-1, 2f' --settle 10s",
+                        rollingRestart.withMembers(List.of("etcd-1", "2f")).withSettleSeconds(10.0)),
                 arguments(
-                        "rolling-restart -y --members 'etcd-1, 2f' --hook upgrade --settle 10s",
-                        rollingRestart
-                                .withMembers(List.of("etcd-1", "2f"))
-                                .withHook("upgrade")
-                                .withSettleSeconds(10.0)),
+                        "defragment --if-required",
+                        OperationRequest.of(OperationKind.DEFRAGMENT).withIfRequired(true)),
                 arguments(
-                        "upgrade v3.6.17 --hook install --dry-run",
-                        RolloutRequest.of(RolloutKind.UPGRADE)
-                                .withTargetVersion("3.6.17")
-                                .withHook("install")
-                                .withDryRun(true)),
+                        "defragment --cluster --if-required --yes",
+                        RolloutRequest.of(RolloutKind.DEFRAGMENT).withIfRequired(true)),
                 arguments(
                         "defragment --cluster --dry-run --reason test",
                         RolloutRequest.of(RolloutKind.DEFRAGMENT)

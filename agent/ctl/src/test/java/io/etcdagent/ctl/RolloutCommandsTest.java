@@ -23,7 +23,6 @@ import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RequestKind;
@@ -33,8 +32,6 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
-import io.etcdagent.protocol.RolloutView.UpgradeBackup;
-import io.etcdagent.protocol.RolloutView.UpgradeView;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.json.Messages;
 import java.io.IOException;
@@ -171,14 +168,14 @@ final class RolloutCommandsTest extends CtlFixture {
                         member(3, PENDING, null, ""),
                         member(4, SKIPPED, null, "Up to date."))
                 .toBuilder()
-                .hook("upgrade")
+                .ifRequired(true)
                 .notes(List.of("etcd-5 joined."))
                 .build()));
 
         assertEquals("""
                 State: aborted.
                   1 of 3 members restarted, 1 failed, 1 skipped, 1 not attempted.
-                  Requested at 2026-11-23T03:00:00Z by uid 0 with --hook upgrade
+                  Requested at 2026-11-23T03:00:00Z by uid 0 with --if-required
                   +  etcd-1  succeeded  12.0s
                   x  etcd-2  failed     12.0s  Not healthy.
                   .  etcd-3  pending
@@ -186,31 +183,53 @@ final class RolloutCommandsTest extends CtlFixture {
                 Note: etcd-5 joined.
                 Failed gates on etcd-2:
                   others-healthy  etcd-3 is unreachable.
-                Next: to plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
-                --hook upgrade --dry-run
+                Next:
+                  To find the cause, run on etcd-2: etcd-agentctl health
+                  To plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
+                --if-required --dry-run
                 """, ctl("rollout").out());
     }
 
     @Test
-    void status_abortedUpgrade_printsBackupAndPointOfNoReturn() throws IOException {
-        startAgent(json(RolloutView.builder("r-1", RolloutKind.UPGRADE, "uid 0", STARTED_AT)
-                .state(RolloutState.ABORTED)
-                .hook("install")
-                .upgrade(new UpgradeView("3.6.17", "3.5.32", new UpgradeBackup("etcd-1", "/backups/etcd.db")))
-                .members(List.of(FIRST_SUCCEEDED, member(2, PENDING, null, ""), member(3, PENDING, null, "")))
-                .build()));
+    void status_pausedByRefusal_suggestsDryRunOnThatMember() throws IOException {
+        RolloutMemberView refused = new RolloutMemberView(
+                "2f", "etcd-2", FAILED, Phase.CHECK, "", STARTED_AT, ENDED_AT, List.of(FAILED_GATE), null, null);
+        startAgent(json(pausedAutomatically(refused, member(3, PENDING, null, ""))));
 
-        assertEquals("""
-                Upgrade r-1: aborted
-                  1 of 3 members upgraded, 2 not attempted.
-                  Requested at %s by uid 0 with --hook install
-                  Target version: 3.6.17
-                  Backup on etcd-1: /backups/etcd.db
-                  +  etcd-1  succeeded  12.0s
-                  .  etcd-2  pending
-                  .  etcd-3  pending           [point of no return]
-                Next: to plan the upgrade of the remaining members: etcd-agentctl upgrade 3.6.17 --hook install --dry-run
-                """.formatted(STARTED_AT), ctl("rollout").out());
+        assertOutContains("""
+                Next:
+                  To see what to do, run on etcd-2: etcd-agentctl restart --dry-run
+                  To retry etcd-2 and continue: etcd-agentctl rollout resume
+                  To abort: etcd-agentctl rollout abort
+                """, ctl("rollout"));
+    }
+
+    @Test
+    void status_pausedByMemberThatNeverBegan_pointsToThatMember() throws IOException {
+        startAgent(json(pausedAutomatically(SECOND_PENDING, member(3, PENDING, null, ""))));
+
+        assertOutContains("""
+                Next:
+                  To find the cause, run on etcd-2: etcd-agentctl health
+                  To continue: etcd-agentctl rollout resume
+                """, ctl("rollout"));
+    }
+
+    @Test
+    void status_pausedByStoppedService_pointsToHistoryOfThatMember() throws IOException {
+        startAgent(json(pausedAutomatically(FIRST_SUCCEEDED, SECOND_PENDING)));
+
+        assertOutContains("""
+                Next:
+                  To see how to start it, run on etcd-1: etcd-agentctl history --last-failed
+                  To continue: etcd-agentctl rollout resume
+                """, ctl("rollout"));
+    }
+
+    private static RolloutView pausedAutomatically(RolloutMemberView... members) {
+        return rollout("r-1", RolloutState.PAUSED, members).toBuilder()
+                .pause(new RolloutPause(null, "", ENDED_AT))
+                .build();
     }
 
     @Test
@@ -245,8 +264,6 @@ final class RolloutCommandsTest extends CtlFixture {
                 .state(RolloutState.PAUSED)
                 .notice(Notice.of(text).withDetail(text).withNext(NextStep.forCaller(text, text)))
                 .reason(text)
-                .hook(text)
-                .upgrade(new UpgradeView(text, text, new UpgradeBackup(text, text)))
                 .pause(new RolloutPause(text, text, text))
                 .notes(List.of(text))
                 .members(List.of(member(1, RUNNING, Phase.STOP, text), member(2, FAILED, Phase.STOP, text)))
@@ -263,21 +280,19 @@ final class RolloutCommandsTest extends CtlFixture {
     }
 
     @Test
-    void rollingRestart_reboot_asksWhetherToRebootTheHosts() throws IOException {
+    void rollingRestart_prompt_namesMembersInOrder() throws IOException {
         input = "n";
         RolloutView plan = rollout("", RolloutState.PLANNED, SECOND_PENDING, member(1, PENDING, null, ""));
         startAgent(
-                json(200, plan.toBuilder().hook(OperationRequest.REBOOT).build()),
+                json(200, plan),
                 json(
                         200,
                         plan.toBuilder()
-                                .hook(OperationRequest.REBOOT_IF_REQUIRED)
+                                .ifRequired(true)
                                 .members(List.of(SECOND_PENDING))
                                 .build()));
 
-        assertErrContains(
-                "Reboot the hosts of etcd-2, etcd-1, one at a time? [y/N]", ctl("rolling-restart", "--reboot"));
-        assertErrContains(
-                "Reboot the host of etcd-2, if required? [y/N]", ctl("rolling-restart", "--reboot", "--if-required"));
+        assertErrContains("Restart etcd-2, etcd-1, one at a time? [y/N]", ctl("rolling-restart"));
+        assertErrContains("Restart etcd-2, if required? [y/N]", ctl("rolling-restart", "--if-required"));
     }
 }

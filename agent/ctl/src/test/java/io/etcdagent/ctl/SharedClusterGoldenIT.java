@@ -5,12 +5,11 @@ import static io.etcdagent.ctl.GoldenCluster.TIMEOUT;
 import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.testkit.Await;
-import io.etcdagent.testkit.Commands;
-import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.FaultPoints;
 import io.etcdagent.testkit.TestAgent;
 import java.io.IOException;
-import java.util.List;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
@@ -70,18 +69,15 @@ final class SharedClusterGoldenIT {
         cluster.run(follower, "restart --dry-run");
         cluster.run(leader, "restart --settle 0s --reason 'new certificates'");
         cluster.awaitIdle();
-        cluster.comment("The hook fails.");
-        Commands.writeScript(
-                follower.agent().hookDirectory().resolve("upgrade"),
-                "echo 'E: Unable to locate package etcd'; exit 100");
-        cluster.run(follower, "restart --hook upgrade --settle 0s");
+        cluster.comment("The command fails.");
+        cluster.run(follower, "restart --settle 0s -- sh -c 'exit 100'");
         cluster.awaitIdle();
         cluster.comment("Invalid requests.");
-        cluster.run(follower, "restart --hook no-such-hook");
-        cluster.run(follower, "restart --hook reboot");
+        cluster.run(follower, "restart -- no-such-program");
         cluster.run(follower, "restart --override no-such-gate --reason test");
         cluster.run(follower, "restart --override others-healthy --reason test");
         cluster.run(follower, "defragment --dry-run");
+        cluster.run(follower, "defragment --if-required");
         cluster.run(follower, "defragment");
         cluster.verify();
     }
@@ -175,29 +171,36 @@ final class SharedClusterGoldenIT {
     @Tag("sample")
     void rollout_matchesGoldenFile() throws Exception {
         cluster.beginTranscript("rollout");
+        cluster.comment("A defragmentation that has nothing to do asks nothing, and leaves no rollout behind.");
+        cluster.run(follower, "defragment --cluster --if-required --yes");
+        cluster.run(follower, "defragment --cluster --if-required", "n");
         cluster.run(follower, "rollout");
 
         cluster.run(follower, "rolling-restart", "n");
         cluster.run(follower, "rolling-restart -y --members no-such-member");
-        cluster.run(follower, "rolling-restart -y --window never");
-        cluster.run(follower, "rolling-restart -y --hook no-such-hook");
         cluster.run(follower, "rolling-restart -y --settle 0s --reason 'new certificates'");
         cluster.awaitIdle();
         cluster.run(follower, "rollout watch");
         cluster.run(follower, "rollout abort");
 
-        cluster.comment("The hook fails on the first member.");
-        for (Node node : List.of(leader, follower, otherFollower)) {
-            Commands.writeScript(node.agent().hookDirectory().resolve("patch"), "echo 'disk full'; exit 1");
-        }
-        cluster.run(follower, "rolling-restart -y --hook patch --settle 0s --reason 'security update'");
+        cluster.comment("The first member loses its disk while it is stopped.");
+        Path data = follower.agent().dataDirectory().resolve("member");
+        Path unmounted = cluster.directory().resolve("unmounted");
+        FaultPoints faultPoints = FaultPoints.of(follower.agent());
+        faultPoints.arm("etcd-stop.after");
+        CtlRun failing = cluster.start(follower, "rolling-restart -y --settle 0s --reason 'security update'");
+        faultPoints.awaitReached();
+        Files.move(data, unmounted);
+        faultPoints.disarm();
+        cluster.await(follower, failing);
+        cluster.comment("The disk is back.");
+        Files.move(unmounted, data);
+        cluster.run(follower, "start --settle 0s");
         cluster.awaitIdle();
         cluster.run(leader, "rollout status");
         cluster.run(leader, "health");
         cluster.run(leader, "rolling-restart -y");
-        FaultPoints faultPoints = FaultPoints.of(follower.agent());
         faultPoints.arm("etcd-stop.after");
-        Commands.writeScript(follower.agent().hookDirectory().resolve("patch"), "true");
         cluster.run(leader, "rollout resume");
         faultPoints.awaitReached();
         Await.until(
@@ -215,11 +218,6 @@ final class SharedClusterGoldenIT {
         cluster.run(leader, "rollout resume");
         cluster.run(leader, "rollout pause");
         cluster.run(leader, "defragment --cluster -y --reason 'after compaction'");
-        cluster.awaitIdle();
-        cluster.run(follower, "upgrade latest --hook patch -y");
-        cluster.comment("The first target is a downgrade, and the second is the current version.");
-        cluster.run(follower, "upgrade 3.0.0 --hook patch -y");
-        cluster.run(follower, "upgrade " + EtcdBinaries.version() + " --hook patch -y");
         cluster.verify();
     }
 

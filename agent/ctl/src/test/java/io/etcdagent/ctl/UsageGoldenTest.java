@@ -3,6 +3,10 @@ package io.etcdagent.ctl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.net.StandardProtocolFamily;
@@ -10,6 +14,7 @@ import java.net.UnixDomainSocketAddress;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Files;
 import java.util.List;
+import java.util.Map;
 import org.junit.jupiter.api.Test;
 
 /** Transcripts of failures that occur before an agent has responded. */
@@ -22,7 +27,6 @@ final class UsageGoldenTest extends CtlFixture {
             "reboot",
             "restart --settle soon -o json",
             "stop --host ssh://e1,ssh://e2",
-            "defragment --host ssh://e1,ssh://e2",
             "health extra",
             "health -o xml",
             "health --host db1",
@@ -33,13 +37,12 @@ final class UsageGoldenTest extends CtlFixture {
             "unlock op-7 --force",
             "unlock op-7 --reason= --force",
             "restart --override no-alarm",
-            "restart --hook upgrade --reboot",
-            "restart --hook upgrade-etcd --if-required",
+            "restart --if-required -- true",
             "restart --settle soon",
             "restart --timeout -1s",
             "stop --override no-alarm",
             "stop --override no-alarm --reason=",
-            "stop --hook wipe",
+            "stop --reboot",
             "stop --settle 2s",
             "start --override settled",
             "start --dry-run",
@@ -84,9 +87,20 @@ final class UsageGoldenTest extends CtlFixture {
             "help helth",
             "help backup lst",
             "version 2",
-            "rolling-restart -- sync",
+            "rolling-restart sync",
             "rolling-restart --dry-run --members e1 -- sh -c 'a; b'",
-            "rolling-restart -y -- apt-get --dry-run upgrade");
+            "rolling-restart --reboot --detach",
+            "rolling-restart --host ssh://e1,ssh://e2 -- sync",
+            "restart --host ssh://e1,ssh://e2 -- sync",
+            "restart --host ssh://e1,ssh://e2 --allow-outage",
+            "upgrade",
+            "upgrade -- ./install",
+            "upgrade latest -- ./install",
+            "upgrade 3.6 -- ./install",
+            "upgrade 3.6.17",
+            "upgrade 3.6.17 ./install",
+            "upgrade 3.6.17 --override preflight -- ./install",
+            "upgrade 3.6.17 --host ssh://e1,ssh://e2 -- ./install");
 
     @Test
     void usageErrors_matchGoldenFileAndSendNoRequest() throws IOException {
@@ -100,6 +114,28 @@ final class UsageGoldenTest extends CtlFixture {
         }
 
         assertEquals(List.of(), agent.requests());
+        transcript.verify(this::normalize);
+    }
+
+    @Test
+    void commandWithoutSshHosts_suggestsLineThatGetsAsFarAsSsh() throws IOException {
+        // The second member has no agent that could name its host.
+        List<MemberHealth> members = List.of(voter("1f", "etcd-1"), voter("2f", "e2.invalid"));
+        AgentView agent = new AgentView("1f", "etcd-1", "e1.invalid", "0.6.0", "", Map.of(), null);
+        startAgent(FakeAgent.json(new MembersView("cdf8", members, false, 0, List.of(agent))));
+        Transcript transcript = new Transcript("no-ssh-hosts");
+        for (String commandLine : List.of(
+                "rolling-restart -y --reason 'new kernel' --settle 5s -- sh -c 'apt-get --dry-run upgrade; sync'",
+                "rolling-restart --reboot --if-required --dry-run",
+                "upgrade v3.6.17 -y --override preflight --reason test --socket DIR/agent.sock -- ./install 3.6.17")) {
+            CtlRun run = CtlRun.start(socket(), commandLine.replace("DIR", directory.toString()));
+            assertEquals(ExitCode.USAGE.code(), run.awaitExit(), commandLine);
+            transcript.add(run);
+
+            String suggested = String.join("\n", run.output()).replaceFirst("(?s).*\\setcd-agentctl ", "");
+            assertEquals(
+                    ExitCode.UNREACHABLE.code(), assertErrContains("ssh://e1.invalid", ctl(CtlRun.split(suggested))));
+        }
         transcript.verify(this::normalize);
     }
 
@@ -120,6 +156,10 @@ final class UsageGoldenTest extends CtlFixture {
         transcript.comment("Another program is listening on the socket.");
         transcript.add(CtlRun.start(socket(), "health"));
         transcript.verify(this::normalize);
+    }
+
+    private static MemberHealth voter(String id, String name) {
+        return new MemberHealth(id, name, null, MemberVerdict.HEALTHY, false, false, 0, 0, 0, 0, "", null);
     }
 
     private String normalize(String text) {

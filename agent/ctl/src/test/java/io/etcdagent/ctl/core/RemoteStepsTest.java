@@ -104,9 +104,10 @@ class RemoteStepsTest {
     }
 
     @Test
-    void apply_stepOfOlderAgent_staysAsItIs() {
+    void apply_stepWithoutActions_staysAsItIs() {
+        NextStep spelled = UNIT.here("If the old host returns, run there", Operate.LEAVE);
         NextStep leave =
-                UNIT.here("If the old host returns, run there", Operate.LEAVE).toStored();
+                new NextStep(spelled.purpose(), spelled.command(), spelled.target(), spelled.condition(), null, null);
 
         assertEquals(leave.text(), apply(leave, E1));
     }
