@@ -138,7 +138,7 @@ def parse_args():
         description=__doc__,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         epilog="Example:\n  roll-two-clusters.py --cert client.pem --key client-key.pem --cacert agents-ca.pem \\\n"
-        "      --run kernel-6.1.90 --reason 'kernel 6.1.90' --hook upgrade \\\n"
+        "      --run change-4711 --reason 'new settings' \\\n"
         "      staging=s1,s2,s3 production=db1,db2,db3",
     )
     parser.add_argument("clusters", nargs="+", type=parse_cluster, metavar="NAME=HOST[:PORT],...",
@@ -148,7 +148,6 @@ def parse_args():
     parser.add_argument("--cacert", required=True, metavar="FILE", help="CA that signed the agents' certificates")
     parser.add_argument("--run", required=True, metavar="ID", help="unique ID of this run, used to resume it")
     parser.add_argument("--reason", default="", help="reason shown to other operators and in the audit log")
-    parser.add_argument("--hook", metavar="NAME", help="hook to run on each host while its etcd is down")
     parser.add_argument("--settle", type=float, metavar="SECONDS", help="how long each member must stay healthy")
     parser.add_argument("--timeout", type=float, default=3600, metavar="SECONDS",
                         help="total timeout for all clusters (default: 3600)")
@@ -163,8 +162,6 @@ def main(options):
         raise FatalError(USAGE, "cannot load the certificates: %s" % error) from error
     deadline = time.monotonic() + options.timeout
     request = {"reason": options.reason}
-    if options.hook:
-        request["hook"] = options.hook
     if options.settle is not None:
         request["settleSeconds"] = options.settle
     for name, agents in options.clusters:
