@@ -1,5 +1,7 @@
 package io.etcdagent.simulation.host;
 
+import static org.junit.jupiter.api.Assertions.fail;
+
 import io.etcdagent.daemon.Agent;
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.backup.BackupFiles;
@@ -13,7 +15,6 @@ import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.observation.cluster.NodeIdentity;
 import io.etcdagent.daemon.observation.monitor.ClusterAccess;
 import io.etcdagent.daemon.operation.engine.Operations;
-import io.etcdagent.daemon.operation.rollout.ClusterKey;
 import io.etcdagent.daemon.operation.rollout.Rollouts;
 import io.etcdagent.simulation.kernel.SimulatedTime;
 import java.time.Duration;
@@ -23,8 +24,6 @@ import java.util.Optional;
 public final class SimulatedAgent {
 
     public static final Keys KEYS = new Keys("/etcd-agent");
-
-    private static final ClusterKey CLUSTER_KEY = new ClusterKey("simulated");
 
     private final SimulatedHost host;
     private final SimulatedTime time;
@@ -44,9 +43,8 @@ public final class SimulatedAgent {
         Agent.Host agentHost = new Agent.Host(
                 new NodeIdentity(host.name(), "1", unit.name(), "systemd", unit.spelling()),
                 unit,
-                host.hooks(),
+                /* rebootCheck= */ () -> true,
                 newBackupHooks(),
-                () -> CLUSTER_KEY,
                 platform.createPreflight(config),
                 host::bootId,
                 host.checkpoints(),
@@ -59,7 +57,8 @@ public final class SimulatedAgent {
     }
 
     private BackupHooks newBackupHooks() {
-        return new BackupHooks(host.disk().path("/etc/etcd-agent/backup.d"), host.hooks(), time);
+        return new BackupHooks(
+                host.disk().path("/etc/etcd-agent/backup.d"), name -> fail("no host has a backup hook"), time);
     }
 
     void start() {

@@ -14,7 +14,6 @@ import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.observation.probe.MemberCache;
-import io.etcdagent.daemon.operation.rollout.MaintenanceWindow;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -83,15 +82,12 @@ public final class SimulatedHost {
     private final SimulatedDisk disk;
     private final SimulatedOperationStore checkpoints;
     private final SimulatedUnit unit;
-    private final SimulatedRebootHook rebootHook;
-    private final SimulatedHooks hooks;
+
     private final SimulatedPrograms programs;
     private final SimulatedSockets sockets;
 
     /** The endpoint that the agent is configured with, or empty if it uses the one in etcd's settings. */
     private Optional<URI> explicitEndpoint = Optional.empty();
-
-    private Optional<MaintenanceWindow> defragmentWindow = Optional.empty();
 
     private Optional<Duration> backupInterval = Optional.empty();
 
@@ -103,6 +99,7 @@ public final class SimulatedHost {
     private UnaryOperator<EtcdConnections> agentVersion = UnaryOperator.identity();
 
     private boolean poweredOn = true;
+    private int boot = 1;
 
     /** Incremented whenever the power fails, so that a reboot does not power on a host that was turned off meanwhile. */
     private int powerCutCount;
@@ -135,9 +132,6 @@ public final class SimulatedHost {
         disk = new SimulatedDisk(scheduler);
         checkpoints = new SimulatedOperationStore(scheduler, disk);
         unit = new SimulatedUnit(scheduler, etcd.node(name), disk, settings, this::checkStart);
-        rebootHook =
-                new SimulatedRebootHook(scheduler, () -> unit.isStopped() || unit.wasStartedManually(), this::reboot);
-        hooks = new SimulatedHooks(scheduler, rebootHook, this::installVersion);
         programs = new SimulatedPrograms(scheduler, etcd, name, disk, unit::settings);
         sockets = new SimulatedSockets(scheduler, etcd, name);
         process = scheduler.newProcess(name);
@@ -184,10 +178,6 @@ public final class SimulatedHost {
         return checkpoints;
     }
 
-    public SimulatedHooks hooks() {
-        return hooks;
-    }
-
     public SimulatedPrograms programs() {
         return programs;
     }
@@ -217,7 +207,7 @@ public final class SimulatedHost {
     }
 
     public String bootId() {
-        return rebootHook.bootId();
+        return "boot " + boot;
     }
 
     public boolean wasStopRequested() {
@@ -383,7 +373,7 @@ public final class SimulatedHost {
         if (poweredOn) {
             scheduler.record(name + " is powered off");
             poweredOn = false;
-            rebootHook.nextBoot();
+            boot++;
             userProcesses.forEach(SimulatedTime::kill);
             userProcesses.clear();
             killAgent();
@@ -534,7 +524,7 @@ public final class SimulatedHost {
     }
 
     public boolean isInFirstBoot() {
-        return rebootHook.bootId().equals("boot 1");
+        return boot == 1;
     }
 
     /** Freezes the agent. systemd kills it if the freeze exceeds the watchdog timeout. */
@@ -640,11 +630,12 @@ public final class SimulatedHost {
         pendingRequests--;
     }
 
-    public void submit(OperationKind kind) {
-        submit(kind, Optional.empty());
+    /** Notes that a client is going to ask for a stop, after which the member may stay down until it is started. */
+    public void expectStop() {
+        stopRequested = true;
     }
 
-    public void submit(OperationKind kind, Optional<String> hook) {
+    public void submit(OperationKind kind) {
         if (kind == OperationKind.REBOOT_LOCK) {
             send(
                     "ask the guard for a reboot",
@@ -654,9 +645,7 @@ public final class SimulatedHost {
         Duration gateTimeout = scheduler.randomLogDuration(Duration.ofMinutes(1));
         int settleSeconds = scheduler.random().nextInt(3);
         stopRequested |= kind == OperationKind.STOP || kind == OperationKind.STOP_FOR_REBUILD;
-        OperationRequest request = OperationRequest.of(kind)
-                .withSettleSeconds((double) settleSeconds)
-                .withHook(hook.orElse(null));
+        OperationRequest request = OperationRequest.of(kind).withSettleSeconds((double) settleSeconds);
         send(
                 "submit " + kind.wireName(),
                 target -> target.operations().submit(request, "op", gateTimeout, Optional.empty()));
@@ -683,13 +672,12 @@ public final class SimulatedHost {
         });
     }
 
-    public void startRollout(List<SimulatedHost> members, Optional<String> hook) {
-        startRollout(members, hook, scheduler.random().nextInt(3));
+    public void startRollout(List<SimulatedHost> members) {
+        startRollout(members, scheduler.random().nextInt(3));
     }
 
-    public void startRollout(List<SimulatedHost> members, Optional<String> hook, double settleSeconds) {
+    public void startRollout(List<SimulatedHost> members, double settleSeconds) {
         RolloutRequest request = RolloutRequest.defaults()
-                .withHook(hook.orElse(null))
                 .withSettleSeconds(settleSeconds)
                 .withMembers(members.stream().map(host -> host.name).toList());
         send("start rollout", target -> target.rollouts().submit(request, "op", Optional.empty()));
@@ -713,16 +701,6 @@ public final class SimulatedHost {
     /** Sets {@code ETCD_AGENT_BACKUP_INTERVAL} and restarts the agent. */
     public void setBackupInterval(Duration interval) {
         backupInterval = Optional.of(interval);
-        restartAgent();
-    }
-
-    Optional<MaintenanceWindow> defragmentWindow() {
-        return defragmentWindow;
-    }
-
-    /** Sets {@code ETCD_AGENT_DEFRAGMENT_WINDOW} and restarts the agent. */
-    public void setDefragmentWindow(String window) {
-        defragmentWindow = Optional.of(MaintenanceWindow.parse(window));
         restartAgent();
     }
 }

@@ -38,7 +38,6 @@ public final class SimulatedPlatform extends Platform {
     public static final Duration HEALTH_INTERVAL = Duration.ofSeconds(15);
 
     private static final Duration VERIFY_TIMEOUT = Duration.ofMinutes(5);
-    private static final Duration HOOK_TIMEOUT = Duration.ofMinutes(10);
 
     private static final Map<Check, Double> THRESHOLDS =
             Check.thresholds(check -> check.parseThreshold(check.defaultThreshold()));
@@ -72,13 +71,11 @@ public final class SimulatedPlatform extends Platform {
                 deployment,
                 HEALTH_INTERVAL,
                 VERIFY_TIMEOUT,
-                HOOK_TIMEOUT,
                 new Backups.BackupConfig(
                         host.backupInterval(),
                         host.backupInterval().isEmpty(),
                         path(SimulatedDisk.BACKUP_DIRECTORY),
                         new BackupFiles.Retention(4, Duration.ofDays(2))),
-                host.defragmentWindow(),
                 Optional.empty(),
                 Level.INFO,
                 Optional.empty(),

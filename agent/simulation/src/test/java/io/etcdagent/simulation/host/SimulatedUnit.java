@@ -58,7 +58,6 @@ public final class SimulatedUnit implements EtcdUnit {
     private final SimulatedJournal journal;
     private final SimulatedRescueTimer timer;
     private final Time clock;
-    private boolean startedManually;
     private Runnable beforeStop = () -> {};
     private Runnable onAgentStart = () -> {};
 
@@ -246,7 +245,6 @@ public final class SimulatedUnit implements EtcdUnit {
     public void startManually() {
         scheduler.record("systemctl start on " + node.host());
         startRequested = true;
-        startedManually = true;
         startWhenStopped();
     }
 
@@ -356,11 +354,6 @@ public final class SimulatedUnit implements EtcdUnit {
     /** Returns whether etcd was stopped and no start has been requested since. */
     public boolean isAwaitingStartRequest() {
         return isStopped() && !startRequested;
-    }
-
-    /** Returns whether an operator has started etcd since the agent last stopped it. */
-    boolean wasStartedManually() {
-        return startedManually;
     }
 
     /** Returns whether the agent's start inhibitor is in the data directory. */
@@ -579,7 +572,6 @@ public final class SimulatedUnit implements EtcdUnit {
 
     @Override
     public void stop(Duration timeout) throws UnitException {
-        startedManually = false;
         aboutToStop = true;
         try {
             beforeStop.run();

@@ -50,7 +50,12 @@ public final class DisasterInvariants implements SimulatedOperator.Observer {
     /** The time that agents need to notice a change, such as another cluster. */
     private static final Duration DETECTION_TIME = Duration.ofSeconds(30);
 
-    private static final Set<OperationKind> PLANNED_STOPS = EnumSet.of(OperationKind.RESTART, OperationKind.STOP);
+    /** The stops after which the agent leaves the start to its caller. */
+    private static final Set<OperationKind> MAINTENANCE_STOPS = EnumSet.of(
+            OperationKind.STOP,
+            OperationKind.STOP_FOR_COMMAND,
+            OperationKind.STOP_FOR_REBOOT,
+            OperationKind.STOP_FOR_UPGRADE);
 
     /** The state that the invariants track for a host. */
     private static final class HostState {
@@ -251,7 +256,7 @@ public final class DisasterInvariants implements SimulatedOperator.Observer {
         SimulatedUnit unit = host.unit();
         if (node.isReady() && !unit.isDownAfterStop()) {
             state.plannedStop = Optional.empty();
-        } else if (state.plannedStop.get() != OperationKind.STOP && unit.isStopped() && host.isPoweredOn()) {
+        } else if (!MAINTENANCE_STOPS.contains(state.plannedStop.get()) && unit.isStopped() && host.isPoweredOn()) {
             // A reboot clears the timer. If the unit is disabled, the agent starts it from its checkpoint.
             boolean rebooted = unfinished(host)
                     .filter(checkpoint -> !host.bootId().equals(checkpoint.bootId()))
@@ -275,7 +280,9 @@ public final class DisasterInvariants implements SimulatedOperator.Observer {
         checker.note("the agent on " + host.name() + " stops etcd for " + kind);
         checker.require(Invariant.STARTED_AGAIN, kind != null, () -> host.name() + " is stopped without a checkpoint");
         state.plannedStop = Optional.empty();
-        if (kind == null || !PLANNED_STOPS.contains(kind) || !node(host).isReady()) {
+        if (kind == null
+                || (kind != OperationKind.RESTART && !MAINTENANCE_STOPS.contains(kind))
+                || !node(host).isReady()) {
             return;
         }
         checkPeers(host, state);

@@ -67,10 +67,8 @@ public final class CommandParser {
                         : new Command.Unlock(new UnlockRequest(next(), requiredOption("--reason"), flag("--force")));
             case "accept-rollback" ->
                 new Command.AcceptRollback(new AcceptRollbackRequest(option("--reason"), acceptLoss()));
-            case "restart" ->
-                operation(request(OperationKind.RESTART)
-                        .withHook(option("--hook"))
-                        .withIfRequired(flag("--if-required")));
+            case "restart" -> operation(request(OperationKind.RESTART).withIfRequired(flag("--if-required")));
+
             case "stop" -> operation(request(OperationKind.STOP));
             case "start" -> operation(request(OperationKind.START));
             case "defragment" -> operation(request(OperationKind.DEFRAGMENT));

@@ -43,7 +43,7 @@ class SimulatedCommandsTest extends CtlFixture {
     @ParameterizedTest
     @ValueSource(
             strings = {
-                "restart --hook reboot --allow-outage",
+                "restart --if-required --allow-outage",
                 "stop --dry-run",
                 "start",
                 "defragment",

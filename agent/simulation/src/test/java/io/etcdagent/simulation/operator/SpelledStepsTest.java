@@ -167,7 +167,9 @@ class SpelledStepsTest extends CtlFixture {
                 new Operate(OperationRequest.newCluster("it's a $file.db").withDryRun(true)),
                 StartRollout.of(RolloutKind.DEFRAGMENT),
                 new StartRollout(RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true)),
-                StartRollout.upgrade("3.6.1", "install", true),
+                new StartRollout(RolloutRequest.of(RolloutKind.DEFRAGMENT)
+                        .withIfRequired(true)
+                        .withDryRun(true)),
                 Call.of(Call.Kind.CANCEL, "op-1"),
                 Call.of(Call.Kind.SHOW_OPERATION, "op-1"),
                 Call.of(Call.Kind.PAUSE_ROLLOUT),

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.Alarm;
@@ -12,6 +13,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.operation.rollout.Rollout;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
@@ -59,9 +61,13 @@ class AgentSimulationTest {
         private final Random random;
         private final SimulatedEtcd etcd;
         private final List<SimulatedHost> hosts = new ArrayList<>();
+        private final List<Reboot> reboots = new ArrayList<>();
 
         /** Whether agents are randomly frozen just before they stop etcd. */
         private boolean injectFreezes = true;
+
+        /** Whether an operator has run {@code start}, which also ends the maintenance for a reboot. */
+        private boolean startRequested;
 
         /** Describes a stop that an agent requested without first verifying its peers, or null if there was none. */
         private @Nullable String stopViolation;
@@ -87,13 +93,53 @@ class AgentSimulationTest {
                 // A disk write can block for a long time, so there must be none between stop and start.
                 host.checkpoints().beforeWrite(checkpoint -> {
                     if (checkpoint.kind() == OperationKind.RESTART
-                            && checkpoint.hook() == null
                             && host.unit().isAwaitingStartRequest()
                             && !host.hasUnsafeSettings()) {
                         throw new IllegalStateException("checkpoint written between stop and start");
                     }
                 });
                 hosts.add(host);
+            }
+        }
+
+        /** One run of {@code restart --reboot}. */
+        private final class Reboot implements SimulatedRestartClient.Work {
+            private final SimulatedRestartClient client;
+            private boolean shutdownPending;
+
+            Reboot(List<SimulatedHost> listed) {
+                OperationRequest options =
+                        OperationRequest.of(OperationKind.RESTART).withRequestId("request-" + reboots.size());
+                client = new SimulatedRestartClient(scheduler, listed, new RestartTask(options, List.of(), true), this);
+                listed.forEach(SimulatedHost::expectStop);
+                reboots.add(this);
+            }
+
+            @Override
+            public boolean runCommand(SimulatedHost host) {
+                throw new IllegalStateException("the task has no command");
+            }
+
+            @Override
+            public boolean requestReboot(SimulatedHost host) {
+                String boot = host.bootId();
+                shutdownPending = true;
+                scheduler.newProcess("systemd").start("reboot", () -> {
+                    scheduler.sleep(
+                            scheduler.randomDuration(Duration.ofMillis(100), Duration.ofSeconds(10)), "reboot delay");
+                    if (host.bootId().equals(boot)) {
+                        assertTrue(
+                                host.unit().isStopped() || startRequested,
+                                "etcd was started while a reboot was pending");
+                        host.reboot();
+                    }
+                    shutdownPending = false;
+                });
+                return true;
+            }
+
+            boolean hasEnded() {
+                return client.hasEnded() && !shutdownPending;
             }
         }
 
@@ -181,10 +227,6 @@ class AgentSimulationTest {
                     .toList();
         }
 
-        private Optional<String> randomHook() {
-            return random.nextInt(6) == 0 ? Optional.of(OperationRequest.REBOOT) : Optional.empty();
-        }
-
         private void runForRandomTime() {
             if (random.nextBoolean()) {
                 scheduler.sleepSteps(random.nextInt(200));
@@ -196,9 +238,28 @@ class AgentSimulationTest {
         private void submitRandomOperation() {
             switch (random.nextInt(7)) {
                 case 0 -> randomHost().submit(OperationKind.STOP);
-                case 1 -> randomHost().startRollout(randomHosts(), randomHook());
-                default -> randomHosts().forEach(host -> host.submit(OperationKind.RESTART, randomHook()));
+                case 1 -> {
+                    if (random.nextInt(6) == 0) {
+                        new Reboot(randomHosts()).client.start();
+                    } else {
+                        randomHost().startRollout(randomHosts());
+                    }
+                }
+                default -> randomHosts().forEach(this::restartOrReboot);
             }
+        }
+
+        private void restartOrReboot(SimulatedHost host) {
+            if (random.nextInt(6) == 0) {
+                new Reboot(List.of(host)).client.startLocally();
+            } else {
+                host.submit(OperationKind.RESTART);
+            }
+        }
+
+        private void start(SimulatedHost host) {
+            startRequested = true;
+            host.submit(OperationKind.START);
         }
 
         private void submitRandomRequest() {
@@ -209,7 +270,7 @@ class AgentSimulationTest {
                 return;
             }
             switch (random.nextInt(4)) {
-                case 0 -> hosts.forEach(host -> host.submit(OperationKind.START));
+                case 0 -> hosts.forEach(this::start);
                 case 1 -> randomHost().cancel();
                 default -> submitRandomOperation();
             }
@@ -261,7 +322,19 @@ class AgentSimulationTest {
                             || (host.wasStopRequested()
                                     && host.checkpoints().storedCheckpoint().isEmpty()))
                     .filter(host -> host.unit().isStopped() || hasRecord(host))
-                    .forEach(host -> host.submit(OperationKind.START));
+                    .filter(host -> !endsWithoutStart(host))
+                    .forEach(this::start);
+        }
+
+        /** Returns whether the member was stopped for a reboot that is about to happen, or has happened. */
+        private boolean endsWithoutStart(SimulatedHost host) {
+            return host.checkpoints()
+                    .storedCheckpoint()
+                    .filter(checkpoint -> checkpoint.kind() == OperationKind.STOP_FOR_REBOOT
+                            && checkpoint.state() == OperationState.RUNNING)
+                    .filter(checkpoint -> !host.bootId().equals(checkpoint.bootId())
+                            || reboots.stream().anyMatch(reboot -> reboot.shutdownPending))
+                    .isPresent();
         }
 
         /** Describes everything that keeps the cluster from being healthy and idle. */
@@ -279,6 +352,9 @@ class AgentSimulationTest {
                 if (host.unit().isRescueTimerArmed()) {
                     items.add("the rescue timer of " + host.name() + " is armed");
                 }
+            }
+            if (!reboots.stream().allMatch(Reboot::hasEnded)) {
+                items.add("a reboot has not ended");
             }
             etcd.committedKeys(SimulatedAgent.KEYS.disruption()).forEach(key -> items.add("record " + key.value()));
             etcd.committedKeys(SimulatedAgent.KEYS.restartLockQueue()).forEach(key -> items.add("lock " + key.value()));
@@ -326,7 +402,7 @@ class AgentSimulationTest {
 
         private boolean canReboot(SimulatedHost host) {
             return findRecord(host)
-                    .filter(key -> key.value().contains("\"phase\":\"hook\""))
+                    .filter(key -> key.value().contains("\"phase\":\"stopped\""))
                     .isPresent();
         }
 
@@ -574,7 +650,7 @@ class AgentSimulationTest {
             cluster.injectFreezes = false;
             while (cluster.findHostStartingStep().isEmpty()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
-                cluster.hosts.get(0).startRollout(cluster.hosts, Optional.empty());
+                cluster.hosts.get(0).startRollout(cluster.hosts);
                 scheduler.waitUntil(
                         () -> cluster.findHostStartingStep().isPresent(), Duration.ofSeconds(20), "await first step");
             }
@@ -600,7 +676,7 @@ class AgentSimulationTest {
             SimulatedHost host = cluster.randomHost();
             while (!cluster.isRolloutRunning()) {
                 scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
-                host.startRollout(List.of(host), Optional.empty(), 360);
+                host.startRollout(List.of(host), 360);
                 scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "await rollout");
             }
             scheduler.waitUntil(
@@ -623,19 +699,19 @@ class AgentSimulationTest {
         });
     }
 
-    /** Each reboot also kills the agent that is running the hook. */
+    /** Each reboot also kills the agent, and the client on that host. */
     @Test
-    void rollout_rebootHook_rebootsEachHostOnce() {
-        assertRebootRollout(false, boots -> boots.equals(List.of("boot 2", "boot 2", "boot 2")));
+    void reboot_allHosts_rebootsEachOnce() {
+        assertReboots(false, boots -> boots.equals(List.of("boot 2", "boot 2", "boot 2")));
     }
 
-    /** Repeating the hook would reboot the host in an endless loop. */
+    /** Repeating the step would reboot the host in an endless loop. */
     @Test
-    void rollout_checkpointLostInReboot_doesNotRebootAgain() {
-        assertRebootRollout(true, boots -> boots.contains("boot 2") && !boots.contains("boot 3"));
+    void reboot_checkpointLostInReboot_doesNotRebootAgain() {
+        assertReboots(true, boots -> boots.contains("boot 2") && !boots.contains("boot 3"));
     }
 
-    private static void assertRebootRollout(boolean loseDisks, Predicate<List<String>> expectation) {
+    private static void assertReboots(boolean loseDisks, Predicate<List<String>> expectation) {
         Scheduler.runMany(5, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.injectFreezes = false;
@@ -644,11 +720,8 @@ class AgentSimulationTest {
                     host.loseCheckpointOnReboot();
                 }
             });
-            while (!cluster.isRolloutRunning()) {
-                scheduler.sleep(Duration.ofSeconds(5), "await agent startup");
-                cluster.hosts.get(0).startRollout(cluster.hosts, Optional.of(OperationRequest.REBOOT));
-                scheduler.waitUntil(cluster::isRolloutRunning, Duration.ofSeconds(20), "await rollout");
-            }
+            scheduler.sleep(Duration.ofSeconds(20), "await agent startup");
+            cluster.new Reboot(cluster.hosts).client.start();
             cluster.awaitConvergence(() -> {});
             List<String> boots =
                     cluster.hosts.stream().map(host -> host.bootId()).toList();

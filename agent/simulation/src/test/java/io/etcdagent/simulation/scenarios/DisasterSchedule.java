@@ -1,5 +1,7 @@
 package io.etcdagent.simulation.scenarios;
 
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
@@ -7,6 +9,7 @@ import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.ActionView;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
@@ -19,7 +22,6 @@ import io.etcdagent.simulation.etcd.SimulatedEtcd;
 import io.etcdagent.simulation.host.Inventory;
 import io.etcdagent.simulation.host.SimulatedDisk.Area;
 import io.etcdagent.simulation.host.SimulatedGuard;
-import io.etcdagent.simulation.host.SimulatedHooks;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.host.SimulatedUnit.RestartPolicy;
 import io.etcdagent.simulation.invariants.Checker;
@@ -57,10 +59,8 @@ import java.util.stream.Stream;
  */
 final class DisasterSchedule {
 
-    /** The operations that need no procedure of the client. {@link MaintenanceSimulationTest} runs the other two. */
+    /** All operations but those of a restore, which {@link ClusterRebuildSimulationTest} runs. */
     static final List<OperationKind> OPERATION_KINDS = List.copyOf(EnumSet.complementOf(EnumSet.of(
-            OperationKind.STOP_FOR_COMMAND,
-            OperationKind.STOP_FOR_REBOOT,
             OperationKind.RESTORE,
             OperationKind.CHECK_JOIN,
             OperationKind.PREPARE_REBUILD,
@@ -103,6 +103,7 @@ final class DisasterSchedule {
     private final Shell shell;
     private final Map<SimulatedHost, SimulatedHost.DiskImage> diskImages = new HashMap<>();
     private final List<SimulatedGuard> guardedJobs = new ArrayList<>();
+    private final List<SimulatedRestartClient> restartClients = new ArrayList<>();
 
     /** The process of the operators who are active while the faults occur. */
     private final SimulatedTime terminals;
@@ -307,11 +308,12 @@ final class DisasterSchedule {
     private void startRandomCommand() {
         SimulatedHost host = randomHost();
         switch (random.nextInt(26)) {
-            case 0, 6, 7, 8 -> startRollout(host, pick(List.of(RolloutKind.values())));
+            case 0, 6, 7 -> startRollout(host, pick(List.of(RolloutKind.values())));
+            case 8 -> startOperation(host, OperationKind.STOP_FOR_UPGRADE);
             case 1 -> randomVictim().cancel();
             case 2 -> runAsync(host, "etcd-agentctl backup now");
             case 3 -> runAsync(host, "etcd-agentctl unlock");
-            case 4 -> runAsync(host, "etcd-agentctl restart --hook reboot");
+            case 4 -> startOperation(host, OperationKind.STOP_FOR_REBOOT);
             case 5 -> {
                 if (random.nextBoolean()) {
                     host.changeSettings(settings -> settings.withQuota(LARGER_QUOTA_BYTES));
@@ -335,8 +337,7 @@ final class DisasterSchedule {
         String consent = random.nextInt(4) == 0 ? " --accept-loss " + other.name() : "";
         switch (kind) {
             case RESTART, STOP, START, DEFRAGMENT, LEAVE -> runAsync(host, "etcd-agentctl " + kind.wireName());
-            case STOP_FOR_COMMAND, STOP_FOR_REBOOT ->
-                throw new IllegalArgumentException("needs the client of MaintenanceSimulationTest");
+            case STOP_FOR_COMMAND, STOP_FOR_REBOOT, STOP_FOR_UPGRADE -> new RestartWithWork(kind).start(host);
             case RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
                 throw new IllegalArgumentException("needs the backup or the client of ClusterRebuildSimulationTest");
             case REBOOT_LOCK -> terminals.start("reboot lock", () -> takeRebootLock(host));
@@ -362,6 +363,82 @@ final class DisasterSchedule {
         }
     }
 
+    /** One run of {@code restart -- COMMAND} or {@code restart --reboot} on a host, or of {@code upgrade} on the first hosts. */
+    private final class RestartWithWork implements SimulatedRestartClient.Work {
+        private final OperationKind kind;
+        private boolean shutdownPending;
+
+        RestartWithWork(OperationKind kind) {
+            this.kind = kind;
+        }
+
+        void start(SimulatedHost host) {
+            boolean upgrade = kind == OperationKind.STOP_FOR_UPGRADE;
+            boolean reboot = kind == OperationKind.STOP_FOR_REBOOT;
+            if (!upgrade && !host.isPoweredOn()) {
+                return;
+            }
+            OperationRequest options = OperationRequest.of(OperationKind.RESTART)
+                    .withRequestId("request-" + restartClients.size())
+                    .withTargetVersion(upgrade ? PATCH_RELEASE.toString() : null);
+            RestartTask task = new RestartTask(options, reboot ? List.of() : List.of("work"), reboot);
+            List<SimulatedHost> listed = upgrade
+                    ? inventory.hosts().stream()
+                            .filter(first -> initialNames.contains(first.name()))
+                            .toList()
+                    : List.of(host);
+            SimulatedRestartClient client = new SimulatedRestartClient(scheduler, listed, task, this);
+            restartClients.add(client);
+            terminals.start("terminal", () -> {
+                Shell.OutcomeListener listener =
+                        beforeCommand(host, new Command.Operation(OperationRequest.of(kind), false));
+                if (upgrade) {
+                    client.start();
+                } else {
+                    client.startLocally();
+                }
+                scheduler.waitUntil(() -> client.hasEnded() && !shutdownPending, Scheduler.FOREVER, "await the client");
+                listener.onOutcome(client.result().map(this::toOutcome).orElse(Outcome.UNKNOWN));
+            });
+        }
+
+        /** An upgrade can be refused on a later host, so its refusal does not mean that nothing has changed. */
+        private Outcome toOutcome(ExitCode code) {
+            if (code == ExitCode.REFUSED && kind != OperationKind.STOP_FOR_UPGRADE) {
+                return Outcome.REFUSED;
+            }
+            return code == ExitCode.OK ? Outcome.SUCCEEDED : Outcome.FAILED;
+        }
+
+        @Override
+        public boolean runCommand(SimulatedHost host) {
+            scheduler.sleep(scheduler.randomLogDuration(Duration.ofMinutes(1)), "the command runs");
+            if (kind == OperationKind.STOP_FOR_UPGRADE) {
+                host.installVersion(PATCH_RELEASE);
+            } else {
+                host.changeSettings(settings -> settings.withQuota(LARGER_QUOTA_BYTES));
+            }
+            return true;
+        }
+
+        @Override
+        public boolean requestReboot(SimulatedHost host) {
+            String boot = host.bootId();
+            shutdownPending = true;
+            terminals.start("shutdown", () -> {
+                scheduler.sleep(
+                        scheduler.randomDuration(Duration.ofMillis(100), Duration.ofSeconds(10)), "reboot delay");
+                if (host.bootId().equals(boot)) {
+                    note(host.name() + " reboots");
+                    invariants.onEvent();
+                    host.reboot();
+                }
+                shutdownPending = false;
+            });
+            return true;
+        }
+    }
+
     private void changePeerUrl(SimulatedHost host) {
         note("the peer URL of " + host.name() + " changes");
         invariants.onTampering(host);
@@ -383,10 +460,7 @@ final class DisasterSchedule {
     }
 
     private void startRollout(SimulatedHost host, RolloutKind kind) {
-        RolloutRequest template = RolloutRequest.of(kind).withSettleSeconds((double) random.nextInt(3));
-        RolloutRequest request = kind == RolloutKind.UPGRADE
-                ? template.withHook(SimulatedHooks.INSTALL).withTargetVersion(PATCH_RELEASE.toString())
-                : template;
+        RolloutRequest request = RolloutRequest.of(kind).withSettleSeconds((double) random.nextInt(3));
         String name = name(kind);
         note(host.name() + " receives " + name);
         invariants.onEvent();
@@ -587,6 +661,8 @@ final class DisasterSchedule {
     private void endFaults() {
         note("the faults end");
         terminals.kill();
+        restartClients.forEach(SimulatedRestartClient::killWorkstation);
+        restartClients.forEach(SimulatedRestartClient::killOnHost);
         guardedJobs.forEach(SimulatedGuard::abandon);
         invariants.beforeFaultsEnd();
         etcd.setLossRate(0);

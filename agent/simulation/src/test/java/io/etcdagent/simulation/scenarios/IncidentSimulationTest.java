@@ -15,7 +15,6 @@ import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -32,7 +31,7 @@ class IncidentSimulationTest {
         Scheduler.runMany(4, scheduler -> {
             RepairFixture fixture = new RepairFixture(scheduler, 3, 5);
             SimulatedHost first = fixture.pick(fixture.hosts);
-            first.startRollout(fixture.hosts, Optional.empty());
+            first.startRollout(fixture.hosts);
             fixture.settle();
             fixture.await("the rollout has ended", () -> !first.isRolloutRunning());
             SimulatedHost target = fixture.pick(fixture.hosts);

@@ -13,7 +13,6 @@ import io.etcdagent.simulation.kernel.Scheduler;
 import io.etcdagent.simulation.operator.Shell;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.Tag;
@@ -43,7 +42,7 @@ class InterruptedRolloutSimulationTest {
             RepairFixture fixture = new RepairFixture(scheduler, 5);
             SimulatedHost host = fixture.hosts.get(0);
             AtomicBoolean killed = killAfter(host, checkpoint -> checkpoint.state() == OperationState.FAILED);
-            host.startRollout(List.of(host), Optional.empty(), 30);
+            host.startRollout(List.of(host), 30);
             fixture.await(
                     "the verification has begun",
                     () -> host.checkpoints()
@@ -67,7 +66,7 @@ class InterruptedRolloutSimulationTest {
             SimulatedHost host = fixture.hosts.get(0);
             int starts = fixture.node(host).startCount();
             AtomicBoolean killed = killAfter(host, lastCheckpoint);
-            host.startRollout(List.of(host), Optional.empty());
+            host.startRollout(List.of(host));
             fixture.await("the agent is killed", killed::get);
 
             assertEquals(RolloutState.SUCCEEDED, awaitEnd(fixture));

@@ -10,8 +10,6 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
-import io.etcdagent.daemon.etcd.model.EtcdVersion;
-import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GuardRequest.Job;
@@ -20,7 +18,6 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -28,10 +25,8 @@ import io.etcdagent.protocol.Verdict;
 import io.etcdagent.simulation.etcd.EtcdFiles;
 import io.etcdagent.simulation.filesystem.Content;
 import io.etcdagent.simulation.host.Inventory;
-import io.etcdagent.simulation.host.SimulatedAgent;
 import io.etcdagent.simulation.host.SimulatedDisk;
 import io.etcdagent.simulation.host.SimulatedGuard;
-import io.etcdagent.simulation.host.SimulatedHooks;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.host.SimulatedUnit;
 import io.etcdagent.simulation.kernel.Scheduler;
@@ -40,7 +35,6 @@ import io.etcdagent.simulation.operator.SimulatedOperator;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -56,13 +50,10 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
- * Runs every kind of maintenance while other programs start etcd, and agents, clients and hosts fail.
+ * Runs every kind of maintenance while other programs start etcd, and agents, clients and hosts fail. Checks the {@link
+ * MaintenanceInvariants}, and:
  *
  * <ul>
- *   <li>S1: at most one member is down for maintenance, and it has the record when it is stopped or rebooted.
- *   <li>S2: the agent stops a voter only right after the others have served it.
- *   <li>S3: all members serve in the end. That takes a {@code start} only after {@code stop}, or if the client on the host was killed.
- *   <li>S4: no acknowledged write is lost.
  *   <li>A member that is reported as done has the change, and was rebooted if that was asked for.
  *   <li>A run ends at the first host on which it has broken a service or scheduled a shutdown.
  * </ul>
@@ -81,7 +72,7 @@ class MaintenanceSimulationTest {
         private final List<SimulatedHost> hosts;
         private final Shell shell;
         private final List<Operator> operators = new ArrayList<>();
-        private final Set<SimulatedHost> shuttingDown = new HashSet<>();
+        private final MaintenanceInvariants invariants;
         private final Map<SimulatedHost, Long> scheduledShutdowns = new HashMap<>();
         private boolean needsStart;
 
@@ -92,13 +83,7 @@ class MaintenanceSimulationTest {
             random = fixture.random;
             hosts = fixture.hosts;
             shell = new Shell(scheduler, fixture.etcd, (host, command) -> outcome -> {});
-            scheduler.addInvariant(
-                    "S1: at most one member is down for maintenance",
-                    () -> hosts.stream()
-                                    .filter(host -> host.unit().isDownAfterStop() || shuttingDown.contains(host))
-                                    .count()
-                            <= 1);
-            hosts.forEach(host -> host.unit().beforeStop(() -> checkStop(host)));
+            invariants = new MaintenanceInvariants(fixture);
         }
 
         /** One run of {@code restart} with a list of all hosts. */
@@ -111,11 +96,11 @@ class MaintenanceSimulationTest {
             private Consumer<SimulatedHost> shutdown = SimulatedHost::reboot;
             private boolean rebootRefused;
 
-            Operator(List<String> words, boolean reboot) throws Exception {
+            Operator(List<String> words, boolean reboot) {
                 this(words, reboot, hosts);
             }
 
-            Operator(List<String> words, boolean reboot, List<SimulatedHost> listed) throws Exception {
+            Operator(List<String> words, boolean reboot, List<SimulatedHost> listed) {
                 task = new RestartTask(
                         request(OperationKind.RESTART).withRequestId("request-" + operators.size()), words, reboot);
                 client = new SimulatedRestartClient(scheduler, listed, task, this);
@@ -146,18 +131,7 @@ class MaintenanceSimulationTest {
                 assertTrue(
                         task.command().isEmpty() || quotas.containsKey(host.name()), "rebooted after a failed command");
                 rebooted.add(host.name());
-                String boot = host.bootId();
-                shuttingDown.add(host);
-                scheduler.newProcess("systemd").start("shutdown", () -> {
-                    if (!scheduler.waitUntil(
-                            () -> !host.bootId().equals(boot),
-                            scheduler.randomLogDuration(Duration.ofSeconds(40)),
-                            "shutdown")) {
-                        requireRecord(host);
-                        shutdown.accept(host);
-                    }
-                    shuttingDown.remove(host);
-                });
+                invariants.beginShutdown(host, shutdown);
                 return true;
             }
 
@@ -283,11 +257,10 @@ class MaintenanceSimulationTest {
 
         private void runOperation(boolean faulty) throws Exception {
             SimulatedHost host = fixture.pick(hosts);
-            OperationRequest restart = request(OperationKind.RESTART);
             switch (random.nextInt(8)) {
-                case 0, 1 -> fixture.submit(host, installation(host));
-                case 2 -> fixture.submit(host, restart.withHook(OperationRequest.REBOOT));
-                case 3 -> host.startRollout(hosts, Optional.empty());
+                case 0, 1 -> new Operator(PATCH, false, List.of(host)).client.startLocally();
+                case 2 -> new Operator(List.of(), true, List.of(host)).client.startLocally();
+                case 3 -> host.startRollout(hosts);
                 case 4 -> fixture.submit(host, request(OperationKind.DEFRAGMENT));
                 case 5 ->
                     SimulatedGuard.submit(scheduler, host, fixture.pick(List.of(Job.RESTART, Job.REBOOT)))
@@ -298,20 +271,13 @@ class MaintenanceSimulationTest {
                 }
             }
             disturb(faulty);
-            if (needsStart) {
+            if (needsStart && operators.isEmpty()) {
                 raiseQuota(host);
                 fixture.submit(host, OperationRequest.of(OperationKind.START));
                 disturb(faulty);
             }
-        }
-
-        private OperationRequest installation(SimulatedHost host) {
-            host.hooks().prolongInstallations(Duration.ofSeconds(15));
-            EtcdVersion version = host.unit().settings().version();
-            return request(OperationKind.RESTART)
-                    .withHook(SimulatedHooks.INSTALL)
-                    .withTargetVersion(
-                            new EtcdVersion(version.major(), version.minor(), version.patch() + 1).toString());
+            fixture.await(
+                    "the client has ended", () -> operators.stream().allMatch(operator -> operator.client.hasEnded()));
         }
 
         private void disturb(boolean faulty) {
@@ -333,7 +299,7 @@ class MaintenanceSimulationTest {
 
         private void injectFault() {
             SimulatedHost host = hosts.stream()
-                    .filter(this::hasRecord)
+                    .filter(invariants::hasRecord)
                     .filter(found -> random.nextBoolean())
                     .findFirst()
                     .orElseGet(() -> fixture.pick(hosts));
@@ -344,7 +310,11 @@ class MaintenanceSimulationTest {
                 case 4 -> fixture.etcd.changeLeader();
                 case 5 -> host.unit().failNextCalls(1 + random.nextInt(3));
                 case 6 -> host.checkpoints().failNextWrites(1);
-                case 7 -> fixture.pick(operators).client.killWorkstation();
+                case 7 -> {
+                    SimulatedRestartClient client = fixture.pick(operators).client;
+                    needsStart |= client.isLocal();
+                    client.killWorkstation();
+                }
                 case 8 -> fixture.pick(operators).client.dropConnection();
                 case 9 -> fixture.pick(operators).client.signal();
                 default -> {
@@ -354,54 +324,12 @@ class MaintenanceSimulationTest {
             }
         }
 
-        private List<KeyValue> records() {
-            return fixture.etcd.committedKeys(SimulatedAgent.KEYS.disruption());
-        }
-
-        private boolean hasRecord(SimulatedHost host) {
-            return records().stream().anyMatch(key -> key.value().contains("\"host\":\"" + host.name() + "\""));
-        }
-
-        private void requireRecord(SimulatedHost host) {
-            if (!fixture.etcd.servingClusters().isEmpty() && !hasRecord(host)) {
-                scheduler.fail("S1: " + host.name() + " goes down without the record", null);
-            }
-        }
-
-        private void checkStop(SimulatedHost host) {
-            requireRecord(host);
-            long earliest = scheduler.nanos() - Duration.ofSeconds(10).toNanos();
-            for (SimulatedHost peer : hosts) {
-                if (peer != host
-                        && fixture.etcd
-                                .lastRead(host.name(), peer.name())
-                                .filter(read -> read.receivedAtNanos() >= earliest)
-                                .isEmpty()) {
-                    scheduler.fail(
-                            "S2: " + host.name() + " is stopped without a recent read from " + peer.name(), null);
-                }
-            }
-        }
-
         void finish() {
-            hosts.forEach(host -> host.unit().failNextCalls(0));
-            fixture.await("S3: all members serve, and nothing is left to clear", () -> {
-                if (needsStart && shuttingDown.isEmpty()) {
-                    hosts.stream()
-                            .filter(host -> hasRecord(host) || host.unit().isStopped())
-                            .forEach(host -> fixture.submit(host, OperationRequest.of(OperationKind.START)));
+            invariants.awaitEnd(host -> {
+                if (needsStart) {
+                    fixture.submit(host, OperationRequest.of(OperationKind.START));
                 }
-                return records().isEmpty()
-                        && shuttingDown.isEmpty()
-                        && hosts.stream()
-                                .allMatch(host ->
-                                        host.isIdle() && fixture.node(host).hasQuorum());
             });
-            assertEquals(
-                    List.of(),
-                    fixture.clients.missingFrom(
-                            fixture.etcd.servingClusters().get(0).data()),
-                    "S4");
             operators.forEach(Operator::checkResult);
         }
 
@@ -494,7 +422,7 @@ class MaintenanceSimulationTest {
                 });
             }
 
-            asked.startRollout(schedule.hosts, Optional.empty());
+            asked.startRollout(schedule.hosts);
             for (int count = 1; count <= 3; count++) {
                 schedule.scheduler.sleep(Duration.ofMinutes(3), "the rollout goes on");
                 RolloutView rollout =
@@ -653,17 +581,18 @@ class MaintenanceSimulationTest {
     }
 
     @Test
-    void hook_etcdStartedEarly_restartsIt() {
+    void list_gateFailsOnLastHost_stopsNoMember() {
         onThreeHosts(schedule -> {
-            SimulatedHost host = schedule.hosts.get(0);
-            schedule.fixture.submit(host, schedule.installation(host));
-            assertTrue(schedule.fixture.awaitPhase(host, Phase.HOOK));
-            host.unit().startManually();
-            schedule.finish();
-            assertEquals(
-                    OperationState.SUCCEEDED,
-                    schedule.fixture.lastOperation(host).state());
-            assertEquals(Optional.of(host.unit().settings()), host.unit().runningSettings());
+            String leader = schedule.fixture.etcd.leader().orElseThrow();
+            schedule.hosts.stream()
+                    .filter(host -> host.name().equals(leader))
+                    .forEach(SimulatedHost::setForceNewCluster);
+            schedule.hosts.forEach(host -> host.unit().beforeStop(() -> fail(host.name() + " is stopped")));
+            Schedule.Operator operator = schedule.new Operator(PATCH, false);
+
+            assertEquals(Optional.of(ExitCode.REFUSED), operator.run());
+
+            assertEquals(List.of(leader + ": preflight"), operator.client.refusals);
         });
     }
 
@@ -689,24 +618,30 @@ class MaintenanceSimulationTest {
 
     @ParameterizedTest
     @ValueSource(booleans = {false, true})
-    void dataDeletedAfterEarlyStart_keepsRecordUntilRepair(boolean inHook) {
+    void dataDeletedAfterEarlyStart_keepsRecordUntilRepair(boolean inCommand) {
         onThreeHosts(schedule -> {
             SimulatedHost host = schedule.hosts.get(0);
-            host.hooks().setBehavior(SimulatedHooks.Behavior.INSTALLS_NOTHING);
-            schedule.fixture.submit(host, inHook ? schedule.installation(host) : schedule.request(OperationKind.STOP));
-            assertTrue(schedule.fixture.awaitPhase(host, inHook ? Phase.HOOK : Phase.STOPPED));
-            schedule.startEarly(host);
-            host.wipeData();
+            Predicate<SimulatedHost> damage = target -> {
+                schedule.startEarly(target);
+                target.wipeData();
+                schedule.fixture.settle();
+                return true;
+            };
+            if (inCommand) {
+                Schedule.Operator operator = schedule.new Operator(PATCH, false, List.of(host));
+                operator.command = damage;
+                assertEquals(Optional.of(ExitCode.FAILED), operator.run());
+            } else {
+                schedule.complete(host, OperationKind.STOP);
+                damage.test(host);
+                schedule.complete(host, OperationKind.START);
+            }
+            OperationView result = schedule.fixture.lastOperation(host);
             schedule.fixture.settle();
-            schedule.fixture.awaitIdle(host);
 
-            OperationView result =
-                    inHook ? schedule.fixture.lastOperation(host) : schedule.complete(host, OperationKind.START);
-            schedule.fixture.settle();
-
-            assertEquals(inHook ? OperationState.FAILED : OperationState.REFUSED, result.state());
+            assertEquals(OperationState.REFUSED, result.state());
             assertTrue(schedule.fixture.node(host).hasQuorum());
-            assertTrue(schedule.hasRecord(host));
+            assertTrue(schedule.invariants.hasRecord(host));
             new SimulatedOperator(
                             schedule.scheduler,
                             new Inventory(schedule.hosts, name -> fail("no host is lost")),

@@ -13,7 +13,6 @@ import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -135,8 +134,7 @@ class RolloutPreflightSimulationTest {
             Cluster cluster = new Cluster(scheduler);
             changePeerUrl(cluster.broken);
 
-            for (RolloutRequest request :
-                    List.of(RESTART, RESTART.withIfRequired(true), RESTART.withHook(OperationRequest.REBOOT))) {
+            for (RolloutRequest request : List.of(RESTART, RESTART.withIfRequired(true))) {
                 assertEquals(
                         List.of("Would pause at host2: etcd's peer URL would change (initial-advertise-peer-urls)."),
                         cluster.predict(request));

@@ -5,6 +5,7 @@ import io.etcdagent.ctl.core.EventFollower;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.restart.Agent;
 import io.etcdagent.ctl.restart.ClusterRestart;
+import io.etcdagent.ctl.restart.ClusterUpgrade;
 import io.etcdagent.ctl.restart.Console;
 import io.etcdagent.ctl.restart.MemberRestart;
 import io.etcdagent.ctl.restart.RestartTask;
@@ -14,7 +15,11 @@ import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView.BackupTask;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.Notice;
@@ -26,11 +31,17 @@ import io.etcdagent.simulation.kernel.Scheduler;
 import io.etcdagent.simulation.kernel.SimulatedTime;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
 
-/** Runs the shipped {@link ClusterRestart} on a workstation, and {@link MemberRestart} as a process on each host. */
+/**
+ * Runs the shipped {@link ClusterRestart} and {@link ClusterUpgrade} on a workstation, and {@link MemberRestart} as a
+ * process on each host. It takes the place of {@code RestartScreen}, and so must call them in the same order.
+ */
 final class SimulatedRestartClient implements ClusterRestart.Login {
 
     private static final Caller CALLER = new Caller("op", Role.OPERATE);
@@ -45,41 +56,118 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         boolean requestReboot(SimulatedHost host);
 
         /** Returns the time until the shutdown that the command has scheduled, if any. */
-        Optional<Duration> timeUntilShutdown(SimulatedHost host);
+        default Optional<Duration> timeUntilShutdown(SimulatedHost host) {
+            return Optional.empty();
+        }
+
+        /** Returns whether the command has begun a shutdown. */
+        default boolean isShuttingDown(SimulatedHost host) {
+            return false;
+        }
     }
 
     private final Scheduler scheduler;
     private final RestartTask task;
     private final Work work;
     private final ClientProcess workstation = new ClientProcess();
-    private final List<Connection> connections = new ArrayList<>();
-    private final ClusterRestart procedure;
+    private final List<SimulatedHost> hosts;
+    private Optional<ClusterRestart> procedure = Optional.empty();
     private ClientProcess onHost = new ClientProcess();
+    private boolean local;
     private boolean connected;
     private int requests;
 
     /** Everything that was shown to the operator. */
     final List<String> screen = new ArrayList<>();
 
+    /** The gates because of which the checks have refused the task, each as "host: gate". */
+    final List<String> refusals = new ArrayList<>();
+
     /** The host on which the workstation's process runs, if any. */
     Optional<SimulatedHost> ownHost = Optional.empty();
 
-    SimulatedRestartClient(Scheduler scheduler, List<SimulatedHost> hosts, RestartTask task, Work work)
-            throws Exception {
+    SimulatedRestartClient(Scheduler scheduler, List<SimulatedHost> hosts, RestartTask task, Work work) {
         this.scheduler = scheduler;
+        this.hosts = hosts;
         this.task = task;
         this.work = work;
-        for (SimulatedHost host : hosts) {
-            connections.add(new Connection(
-                    host,
-                    host.call(api -> api.health().freshHealth()).orElseThrow().node(),
-                    workstation));
-        }
-        procedure = new ClusterRestart(task, connections, this, workstation);
     }
 
+    /** Runs the command with the hosts in {@code --host}. */
     void start() {
-        workstation.start(procedure::run, ownHost);
+        workstation.start(this::runOnList, ownHost);
+    }
+
+    /** Runs the command without {@code --host}, on the only host of the list. */
+    void startLocally() {
+        SimulatedHost host = hosts.get(0);
+        local = true;
+        workstation.start(
+                () -> {
+                    Connection own = new Connection(host, survey(host).node(), workstation);
+                    return new MemberRestart(task, own, own, workstation).run();
+                },
+                Optional.of(host));
+    }
+
+    private ExitCode runOnList() throws Exception {
+        Map<Connection, HealthReport> reports = new LinkedHashMap<>();
+        for (SimulatedHost host : hosts) {
+            HealthReport report = survey(host);
+            reports.put(new Connection(host, report.node(), workstation), report);
+        }
+        if (!isUsableList(List.copyOf(reports.values()))) {
+            show("The list is refused.");
+            return ExitCode.REFUSED;
+        }
+        ClusterRestart restart = new ClusterRestart(task, List.copyOf(reports.keySet()), this, workstation);
+        procedure = Optional.of(restart);
+        Optional<List<OperationView>> checks = restart.check();
+        if (checks.isEmpty()) {
+            return ExitCode.REFUSED;
+        }
+        ClusterUpgrade.findPrecautions(checks.get()).ifPresent(this::show);
+        if (task.options().dryRun()) {
+            return ExitCode.OK;
+        }
+        return task.isUpgrade() ? new ClusterUpgrade(task, restart, workstation).run() : restart.run();
+    }
+
+    private static HealthReport survey(SimulatedHost host) throws Exception {
+        return host.call(api -> api.health().freshHealth())
+                .orElseThrow(() ->
+                        new CommandException(ExitCode.UNREACHABLE, Notice.of(host.name() + " does not respond.")));
+    }
+
+    /** Returns whether the hosts are of one cluster, and include every voter that an upgrade has to change. */
+    private boolean isUsableList(List<HealthReport> reports) {
+        List<String> listed =
+                reports.stream().map(report -> report.node().memberId()).toList();
+        List<MemberHealth> unlisted = reports.get(0).members().stream()
+                .filter(member -> !listed.contains(member.id()))
+                .toList();
+        return reports.stream()
+                                .map(report -> report.cluster().id())
+                                .filter(id -> !id.isEmpty())
+                                .distinct()
+                                .count()
+                        <= 1
+                && (!task.isUpgrade()
+                        || ClusterUpgrade.findOutdated(task, unlisted).isEmpty());
+    }
+
+    /** Returns whether there is only one process, which runs on the member's host. */
+    boolean isLocal() {
+        return local;
+    }
+
+    boolean isWorkstationRunning() {
+        return workstation.isRunning();
+    }
+
+    /** Returns how many operations and dry runs the processes have requested. */
+    int requestCount() {
+        return requests;
     }
 
     boolean hasEnded() {
@@ -92,11 +180,13 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
     }
 
     List<String> done() {
-        return names(procedure.done());
+        return names(procedure.map(ClusterRestart::done).orElse(List.of()));
     }
 
     List<String> remaining() {
-        return names(procedure.remaining());
+        return procedure
+                .map(restart -> names(restart.remaining()))
+                .orElseGet(() -> hosts.stream().map(SimulatedHost::name).toList());
     }
 
     private static List<String> names(List<Agent> agents) {
@@ -132,10 +222,10 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
             return ExitCode.UNREACHABLE;
         }
         ClientProcess process = new ClientProcess();
-        Connection local = new Connection(host, agent.node(), process);
+        Connection own = new Connection(host, agent.node(), process);
         onHost = process;
         connected = true;
-        process.start(new MemberRestart(task, local, local, process)::run, Optional.of(host));
+        process.start(new MemberRestart(task, own, own, process)::run, Optional.of(host));
         scheduler.waitUntil(() -> !process.isRunning() || !connected, Scheduler.FOREVER, "ssh");
         return process.result.filter(result -> connected).orElse(ExitCode.UNREACHABLE);
     }
@@ -178,6 +268,17 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         @Override
         public void showProgress(String message) {
             show(message);
+        }
+
+        @Override
+        public void showRefusal(Map<Agent, List<GateView>> failedGates) {
+            failedGates.forEach((agent, gates) -> {
+                for (GateView gate : GateView.rootCauses(gates)) {
+                    String finding = agent.node().memberName() + ": " + gate.name();
+                    refusals.add(finding);
+                    show(finding + ": " + gate.evidence());
+                }
+            });
         }
 
         @Override
@@ -257,6 +358,26 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
             return view;
         }
 
+        @Override
+        public String backUp() throws CommandException {
+            BackupTask started = Objects.requireNonNull(
+                    call(Duration.ZERO, api -> api.backupStarter().start(new BackupRequest(false)))
+                            .task());
+            BackupTask backup = started;
+            while (backup.state() == OperationState.RUNNING) {
+                process.sleep(POLL_INTERVAL);
+                backup = call(Duration.ZERO, api -> api.backups().get()).task();
+                if (backup == null || !backup.id().equals(started.id())) {
+                    throw failure("Result unknown: the agent was restarted.");
+                }
+            }
+            String file = backup.file();
+            if (file == null) {
+                throw failure("The backup has failed: " + backup.message());
+            }
+            return file;
+        }
+
         private <T> T call(Duration timeout, SimulatedHost.ApiCall<T> call) throws CommandException {
             long deadline = scheduler.deadlineAfter(timeout);
             while (true) {
@@ -306,7 +427,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
 
         @Override
         public boolean isShuttingDown() {
-            return false;
+            return work.isShuttingDown(host);
         }
 
         @Override

@@ -26,7 +26,6 @@ import io.etcdagent.simulation.host.SimulatedUnit;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -59,25 +58,24 @@ class StopSimulationTest {
     @CsvSource({
         "RESTART, ACTIVE, ACTIVE",
         "RESTART, INACTIVE, FAILED",
+        "STOP_FOR_REBOOT, ACTIVE, ACTIVE",
+        "STOP_FOR_COMMAND, INACTIVE, FAILED",
         "STOP, ACTIVE, ACTIVE",
         "STOP, ACTIVE, FAILED",
         "STOP, INACTIVE, ACTIVE"
     })
     @Tag("sample")
-    void stop_etcdOutlivesUnit_failsWithoutHookOrRecord(
-            OperationKind kind, ActiveState before, ActiveState afterStart) {
+    void stop_etcdOutlivesUnit_failsWithoutRecord(OperationKind kind, ActiveState before, ActiveState afterStart) {
         Scheduler.runMany(1, scheduler -> {
             RepairFixture fixture = new RepairFixture(scheduler, 3);
             SimulatedHost host = fixture.hosts.get(0);
             host.unit().detach(before, afterStart);
-            String hook = kind == OperationKind.RESTART ? OperationRequest.REBOOT : null;
 
-            assertPortIsBlamed(run(fixture, host, OperationRequest.of(kind).withHook(hook)));
+            assertPortIsBlamed(run(fixture, host, OperationRequest.of(kind)));
 
             assertEquals(afterStart, host.unit().activeState());
             assertFalse(host.unit().isRescueTimerArmed());
             assertSucceeds(fixture, fixture.hosts.get(1), OperationKind.RESTART);
-            assertTrue(host.isInFirstBoot());
         });
     }
 
@@ -117,7 +115,7 @@ class StopSimulationTest {
             RepairFixture fixture = new RepairFixture(scheduler, 3);
             SimulatedHost host = fixture.hosts.get(0);
 
-            crashAfterStop(fixture, host, state, () -> host.startRollout(List.of(host), Optional.empty()));
+            crashAfterStop(fixture, host, state, () -> host.startRollout(List.of(host)));
 
             Rollouts rollouts = host.agent().orElseThrow().rollouts();
             RolloutView rollout = host.call(api -> assertDoesNotThrow(rollouts::history))

@@ -1,488 +1,364 @@
 package io.etcdagent.simulation.scenarios;
 
-import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
+import static io.etcdagent.simulation.scenarios.SimulatedUpgrades.NEW;
+import static io.etcdagent.simulation.scenarios.SimulatedUpgrades.OLD;
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.decision.gates.Gate;
-import io.etcdagent.daemon.etcd.client.EtcdConnection;
-import io.etcdagent.daemon.etcd.client.Transaction;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.etcd.model.EtcdVersion;
-import io.etcdagent.daemon.operation.rollout.HostChecks;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.RolloutChangeRequest;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
-import io.etcdagent.protocol.RolloutState;
-import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutView.RolloutMemberState;
-import io.etcdagent.protocol.RolloutView.RolloutMemberView;
-import io.etcdagent.protocol.RolloutView.UpgradeBackup;
-import io.etcdagent.simulation.etcd.EtcdData;
-import io.etcdagent.simulation.etcd.NodeSettings;
 import io.etcdagent.simulation.filesystem.Content;
-import io.etcdagent.simulation.host.SimulatedAgent;
 import io.etcdagent.simulation.host.SimulatedDisk;
-import io.etcdagent.simulation.host.SimulatedHooks;
-import io.etcdagent.simulation.host.SimulatedHooks.Behavior;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
+import io.etcdagent.simulation.kernel.Statistics;
+import io.etcdagent.simulation.scenarios.SimulatedUpgrades.Behavior;
+import io.etcdagent.simulation.scenarios.SimulatedUpgrades.Run;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
-import java.util.Objects;
 import java.util.Optional;
-import java.util.function.Predicate;
-import java.util.function.Supplier;
+import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
-/** Upgrades a cluster with faulty hooks, crashing agents and a malicious etcd client. */
+/** Upgrades a cluster with faulty commands, killed clients and crashing agents. {@link SimulatedUpgrades} checks every step. */
 @Tag("ci")
 class UpgradeSimulationTest {
 
-    private static final Caller OPERATOR = new Caller("op", Role.OPERATE);
-    private static final EtcdVersion OLD = new EtcdVersion(3, 5, 37);
-    private static final EtcdVersion NEW = new EtcdVersion(3, 6, 17);
-    private static final Duration TIMEOUT = Duration.ofSeconds(5);
-    private static final int MAX_RESUMPTIONS = 10;
-
-    private static final class Cluster {
-
-        private final Scheduler scheduler;
-        private final RepairFixture fixture;
-        private final List<SimulatedHost> hosts;
-        private final EtcdConnection client;
-
-        private Cluster(Scheduler scheduler, int... sizes) {
-            this.scheduler = scheduler;
-            fixture = new RepairFixture(scheduler, settings -> settings.withVersion(OLD), sizes);
-            hosts = fixture.hosts;
-            client = fixture.etcd
-                    .connections("client", scheduler.newProcess("client"))
-                    .get(hosts.get(0).agentEndpoint());
-            scheduler.addInvariant(
-                    "at most one member is stopped",
-                    () -> hosts.stream().filter(host -> host.unit().isStopped()).count() <= 1);
-        }
-
-        /** Calls a random agent, and retries with another one if it is down. */
-        private <T> T call(SimulatedHost.ApiCall<T> call) throws Exception {
-            while (true) {
-                Optional<T> response = fixture.pick(hosts).call(call);
-                if (response.isPresent()) {
-                    return response.get();
-                }
-                scheduler.sleep(TIMEOUT, "retry");
-            }
-        }
-
-        private RolloutView start(EtcdVersion target, boolean dryRun) throws Exception {
-            fixture.settle();
-            RolloutRequest request = RolloutRequest.of(RolloutKind.UPGRADE)
-                    .withHook(SimulatedHooks.INSTALL)
-                    .withTargetVersion(target.toString())
-                    .withDryRun(dryRun);
-            return call(api -> api.rollouts().startRollout(request, Optional.empty(), OPERATOR));
-        }
-
-        private List<String> failedGates(EtcdVersion target) throws Exception {
-            return Gate.failed(start(target, true).gates()).stream()
-                    .map(GateView::name)
-                    .toList();
-        }
-
-        private RolloutView rollout() throws Exception {
-            return call(api -> {
-                if (api.health().members().members().isEmpty()) {
-                    // An agent that has just started reads no key until its first health check has identified the
-                    // cluster.
-                    api.health().freshHealth();
-                }
-                return api.rollouts().rollout();
-            });
-        }
-
-        private void change(RolloutState state) throws Exception {
-            fixture.settle();
-            call(api -> api.rollouts().changeRollout(state, new RolloutChangeRequest(null, null), OPERATOR));
-        }
-
-        private RolloutView await(Predicate<RolloutView> condition) throws Exception {
-            long deadline = scheduler.deadlineAfter(Duration.ofHours(1));
-            RolloutView rollout = rollout();
-            while (!condition.test(rollout)) {
-                assertTrue(scheduler.nanos() < deadline, rollout.toString());
-                scheduler.sleep(Duration.ofSeconds(2), "await the rollout");
-                rollout = rollout();
-            }
-            return rollout;
-        }
-
-        private RolloutView awaitState(RolloutState state) throws Exception {
-            RolloutView rollout = await(RolloutView::isIdle);
-            assertEquals(state, rollout.state(), rollout.toString());
-            return rollout;
-        }
-
-        private SimulatedHost host(RolloutMemberView member) {
-            return hosts.stream()
-                    .filter(host -> host.name().equals(member.name()))
-                    .findFirst()
-                    .orElseThrow();
-        }
-
-        private int installationCount() {
-            return hosts.stream()
-                    .mapToInt(host -> host.hooks().installationCount())
-                    .sum();
-        }
-
-        /** Starts an upgrade in which only the first hook works, and returns the host on which it pauses. */
-        private SimulatedHost failSecondMember(Behavior behavior) throws Exception {
-            start(NEW, false);
-            fixture.await(
-                    "the first member is upgraded",
-                    () -> hosts.stream()
-                            .anyMatch(host -> host.unit().settings().version().equals(NEW)));
-            hosts.forEach(host -> host.hooks().setBehavior(behavior));
-            RolloutView paused = awaitState(RolloutState.PAUSED);
-            assertEquals(2, installationCount());
-            hosts.forEach(host -> host.hooks().setBehavior(Behavior.INSTALLS_TARGET));
-            return host(paused.membersInState(RolloutMemberState.FAILED).get(0));
-        }
-
-        private void assertRuns(EtcdVersion version) {
-            for (SimulatedHost host : hosts) {
-                assertEquals(Optional.of(version), host.unit().runningSettings().map(NodeSettings::version));
-            }
-            EtcdData data =
-                    fixture.etcd.node(fixture.etcd.leader().orElseThrow()).runningData();
-            assertEquals(Optional.of(version.withoutPatch()), data.clusterVersion());
-            assertEquals(List.of(), fixture.clients.missingFrom(data));
-        }
-
-        /** Tampers with the stored rollout through an etcd client. */
-        private void forge(String text, String replacement) throws Exception {
-            String key = SimulatedAgent.KEYS.rollout(rollout().id());
-            String value = fixture.etcd.committedKeys(key).get(0).value();
-            assertTrue(value.contains(text), value);
-            client.commit(Transaction.begin().put(key, value.replace(text, replacement)), TIMEOUT);
-        }
+    @FunctionalInterface
+    private interface Case {
+        void run(SimulatedUpgrades cluster) throws Exception;
     }
 
-    private static List<String> commands(RolloutView rollout) {
-        return Objects.requireNonNull(rollout.notice()).next().stream()
-                .map(NextStep::command)
-                .filter(Objects::nonNull)
-                .toList();
+    private static void onThreeHosts(Case test) {
+        Scheduler.runSample(2, scheduler -> test.run(new SimulatedUpgrades(scheduler, 3)));
+    }
+
+    /** Returns a run in which the command has the behavior on the second host. */
+    private static Run withSecondCommand(SimulatedUpgrades cluster, Behavior behavior) {
+        Run run = cluster.new Run(NEW);
+        run.behavior = host -> cluster.commands.size() == 2 ? behavior : Behavior.INSTALLS_TARGET;
+        return run;
+    }
+
+    private static List<String> findRefusals(SimulatedUpgrades cluster) {
+        Run dryRun = cluster.new Run(NEW, options -> options.withDryRun(true));
+        dryRun.complete();
+        return dryRun.client.refusals.stream().sorted().toList();
+    }
+
+    /** Puts the old version back, as configuration management does. */
+    private static void restartWithOldVersion(SimulatedUpgrades cluster, SimulatedHost host) {
+        host.installVersion(OLD);
+        host.unit().kill(Duration.ZERO);
+        cluster.fixture.await("etcd serves", cluster.fixture.node(host)::hasQuorum);
+    }
+
+    @Test
+    @Tag("sample")
+    void firstSeeds_keepInvariants() {
+        Scheduler.runSample(2, scheduler -> UpgradeSchedule.run(scheduler, new Statistics()));
+    }
+
+    @Test
+    @Timeout(value = 60, unit = TimeUnit.MINUTES)
+    void randomSchedule_keepsInvariants() {
+        Statistics statistics = new Statistics();
+        Scheduler.runMany(Scheduler.longRuns(200), scheduler -> UpgradeSchedule.run(scheduler, statistics));
+        // The last table is about the invariants of DisasterSchedule.
+        statistics
+                .toString()
+                .lines()
+                .takeWhile(line -> !line.startsWith("INVARIANT"))
+                .forEach(System.out::println);
+    }
+
+    @Test
+    @Tag("sample")
+    void upgrade_succeedsAndCanBeRepeatedButNotReverted() {
+        onThreeHosts(cluster -> {
+            String leader = cluster.fixture.etcd.leader().orElseThrow();
+            cluster.new Run(NEW)
+                    .assertExits(ExitCode.OK)
+                    .assertShown(leader + " is the last member, and so the point of no return.");
+            cluster.assertRuns(NEW);
+
+            Run repeated = cluster.new Run(NEW).assertExits(ExitCode.OK);
+            repeated.assertShown("All members run etcd 3.6.17, and the cluster version is 3.6.");
+            assertFalse(repeated.client.screen.toString().contains("Backup"), repeated.client.screen::toString);
+            cluster.new Run(OLD).assertExits(ExitCode.REFUSED).assertShown("upgrade-path");
+            assertEquals(3, cluster.commands.size());
+        });
     }
 
     @Test
     void upgrade_standbyLearner_includesIt() {
-        Scheduler.runMany(2, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            SimulatedHost learner = UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture);
+        onThreeHosts(cluster -> {
+            cluster.listed.add(UnusualMemberSimulationTest.addLearner(cluster.scheduler, cluster.fixture));
 
-            cluster.start(NEW, false);
+            cluster.new Run(NEW).assertExits(ExitCode.OK);
 
-            cluster.awaitState(RolloutState.SUCCEEDED);
             cluster.assertRuns(NEW);
-            assertEquals(NEW, learner.unit().settings().version());
         });
     }
 
     @Test
     void upgrade_standbyLearnerWithoutAgent_upgradesVoters() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture).crash(Duration.ofDays(1));
-            scheduler.sleep(Duration.ofMinutes(2), "let the registration expire");
+        onThreeHosts(cluster -> {
+            UnusualMemberSimulationTest.addLearner(cluster.scheduler, cluster.fixture)
+                    .crash(Duration.ofDays(1));
+            cluster.leavesOutLearner = true;
+            cluster.scheduler.sleep(Duration.ofMinutes(2), "let the registration expire");
 
-            cluster.start(NEW, false);
+            cluster.new Run(NEW).assertExits(ExitCode.OK).assertShown("Install it on learner");
 
-            String message = cluster.awaitState(RolloutState.SUCCEEDED).message();
-            assertTrue(message.contains("Install it on learner"), message);
-            assertEquals(3, cluster.installationCount());
+            assertEquals(3, cluster.commands.size());
         });
     }
 
     @Test
     void rollout_learnerIsDown_offersNoOverride() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            UnusualMemberSimulationTest.addLearner(scheduler, cluster.fixture)
+        onThreeHosts(cluster -> {
+            UnusualMemberSimulationTest.addLearner(cluster.scheduler, cluster.fixture)
                     .unit()
                     .stopManually();
-
             cluster.fixture.settle();
             RolloutRequest request =
                     RolloutRequest.defaults().withMembers(List.of("host1")).withDryRun(true);
 
-            List<GateView> failed =
-                    Gate.failed(cluster.call(api -> api.rollouts().startRollout(request, Optional.empty(), OPERATOR))
-                            .gates());
+            List<GateView> failed = Gate.failed(cluster.fixture
+                    .pick(cluster.hosts)
+                    .call(api -> api.rollouts().startRollout(request, Optional.empty(), new Caller("op", Role.OPERATE)))
+                    .orElseThrow()
+                    .gates());
 
             assertTrue(failed.stream().anyMatch(gate -> gate.is(GateId.NO_LEARNER_JOINING)), failed.toString());
             assertTrue(failed.stream().allMatch(GateView::hard), failed.toString());
         });
     }
 
-    static void crashScenario(Scheduler scheduler) throws Exception {
-        Cluster cluster = new Cluster(scheduler, 3, 3, 5);
-        scheduler.addInvariant(
-                "a backup precedes the first hook",
-                () -> cluster.installationCount() != 1
-                        || cluster.hosts.stream()
-                                .anyMatch(host -> host.allCopies().stream()
-                                        .anyMatch(copy -> copy.path().startsWith(SimulatedDisk.BACKUP_DIRECTORY))));
-        cluster.start(NEW, false);
-        for (int fault = 0; fault < 4; fault++) {
-            scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(30)), "until the next fault");
-            cluster.fixture.pick(cluster.hosts).crash(scheduler.randomLogDuration(Duration.ofSeconds(30)));
-        }
-        RolloutView rollout = cluster.await(RolloutView::isIdle);
-        for (int count = 0; count < MAX_RESUMPTIONS && rollout.state() == RolloutState.PAUSED; count++) {
-            cluster.change(RolloutState.RUNNING);
-            rollout = cluster.await(RolloutView::isIdle);
-        }
-
-        assertEquals(RolloutState.SUCCEEDED, rollout.state(), rollout.toString());
-        cluster.assertRuns(NEW);
-    }
-
-    @Test
-    @Tag("sample")
-    void upgrade_succeedsAndCanBeRepeatedButNotReverted() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            cluster.start(NEW, false);
-            UpgradeBackup backup = Objects.requireNonNull(Objects.requireNonNull(
-                            cluster.awaitState(RolloutState.SUCCEEDED).upgrade())
-                    .backup());
-            cluster.assertRuns(NEW);
-            assertTrue(cluster.hosts.stream()
-                    .anyMatch(host -> host.name().equals(backup.memberName())
-                            && host.disk().find(String.valueOf(backup.file())).isPresent()));
-
-            cluster.start(NEW, false);
-            cluster.awaitState(RolloutState.SUCCEEDED);
-            assertEquals(3, cluster.installationCount());
-            assertEquals(List.of(GateId.UPGRADE_PATH.wireName()), cluster.failedGates(OLD));
-        });
-    }
-
     @Test
     @Tag("long")
-    void agentCrashes_upgradeSucceedsAfterResuming() {
-        Scheduler.runMany(8, UpgradeSimulationTest::crashScenario);
+    void agentCrashes_upgradeSucceedsWhenRepeated() {
+        Scheduler.runMany(8, scheduler -> {
+            SimulatedUpgrades cluster = new SimulatedUpgrades(scheduler, 3, 3, 5);
+            Run first = cluster.new Run(NEW);
+            first.client.start();
+            for (int fault = 0; fault < 4; fault++) {
+                scheduler.sleep(scheduler.randomLogDuration(Duration.ofSeconds(30)), "until the next fault");
+                cluster.fixture.pick(cluster.hosts).crash(scheduler.randomLogDuration(Duration.ofSeconds(30)));
+            }
+            cluster.fixture.await("the client has ended", first.client::hasEnded);
+            cluster.invariants.awaitEnd(host -> {});
+            cluster.fixture.settle();
+
+            cluster.new Run(NEW).assertExits(ExitCode.OK);
+
+            cluster.assertRuns(NEW);
+        });
     }
 
     @Test
     void findingOnAnyHost_refusesUpgrade() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
+        onThreeHosts(cluster -> {
             for (SimulatedHost host : cluster.hosts) {
-                host.hooks().setBehavior(Behavior.MISSING);
-                assertEquals(List.of(GateId.HOOK_RUNNABLE.wireName()), cluster.failedGates(NEW));
-                assertThrows(ApiException.class, () -> cluster.start(NEW, false));
-                RolloutRequest restart = RolloutRequest.of(RolloutKind.RESTART).withHook(SimulatedHooks.INSTALL);
-                assertThrows(
-                        ApiException.class,
-                        () -> cluster.hosts
-                                .get(0)
-                                .call(api -> api.rollouts().startRollout(restart, Optional.empty(), OPERATOR)));
-                host.hooks().setBehavior(Behavior.INSTALLS_TARGET);
+                host.setForceNewCluster();
+                assertEquals(List.of(host.name() + ": preflight"), findRefusals(cluster));
+                cluster.new Run(NEW).assertExits(ExitCode.REFUSED);
+                host.repairSettings();
             }
-            assertEquals(List.of(), cluster.failedGates(NEW));
+            assertEquals(List.of(), findRefusals(cluster));
+            assertEquals(List.of(), cluster.commands);
         });
     }
 
-    /** The results of a previous check are still in etcd, and a client adds a forged result. */
+    /** The earlier check has passed on that host too, and the agent dies after it has reported its health. */
     @Test
-    @Tag("long")
-    void oldOrForgedResult_doesNotReplaceSilentAgent() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            assertEquals(List.of(), cluster.failedGates(NEW));
-            SimulatedHost frozen = cluster.hosts.get(2);
-            String key = SimulatedAgent.KEYS.hostCheckResult(
-                    frozen.data().orElseThrow().memberId());
-            Supplier<String> request = () -> cluster.fixture
-                    .etcd
-                    .committedKeys(SimulatedAgent.KEYS.hostCheckRequest())
-                    .get(0)
-                    .value();
-            String oldRequest = request.get();
-            frozen.freeze(Duration.ofSeconds(55));
-            scheduler.newProcess("client").start("forge", () -> {
-                scheduler.waitUntil(() -> !request.get().equals(oldRequest), Scheduler.FOREVER, "await the request");
-                String id = request.get().replaceFirst(".*?([0-9a-f-]{36}).*", "$1");
-                String json = VersionedJson.write(
-                        new HostChecks.CheckResult(id, key.substring(key.lastIndexOf('/') + 1), List.of()));
-                assertDoesNotThrow(() -> cluster.client.commit(
-                        Transaction.begin().put(key + "0", VersionedJson.write(new HostChecks.SignedValue(json, "00"))),
-                        TIMEOUT));
-            });
-            RolloutRequest upgrade = RolloutRequest.of(RolloutKind.UPGRADE)
-                    .withHook(SimulatedHooks.INSTALL)
-                    .withTargetVersion(NEW.toString())
-                    .withDryRun(true);
+    void agentFallsSilentDuringChecks_stopsNoMember() {
+        onThreeHosts(cluster -> {
+            assertEquals(List.of(), findRefusals(cluster));
+            String leader = cluster.fixture.etcd.leader().orElseThrow();
+            Run run = cluster.new Run(NEW);
+            run.client.start();
+            cluster.scheduler.waitUntil(() -> run.client.requestCount() > 0, Scheduler.FOREVER, "the first check");
 
-            RolloutView plan = cluster.hosts
-                    .get(0)
-                    .call(api -> api.rollouts().startRollout(upgrade, Optional.empty(), OPERATOR))
-                    .orElseThrow();
+            cluster.hosts.stream()
+                    .filter(host -> host.name().equals(leader))
+                    .forEach(host -> host.crash(Duration.ofDays(1)));
 
-            assertEquals(
-                    List.of(GateId.ALL_HOSTS_CHECKED.wireName()),
-                    Gate.failed(plan.gates()).stream().map(GateView::name).toList());
+            cluster.fixture.await("the client has ended", run.client::hasEnded);
+            assertEquals(Optional.of(ExitCode.FAILED), run.client.result());
+            assertEquals(List.of(), cluster.commands);
         });
     }
 
     @Test
     @Tag("long")
     void predictedFailure_isOverriddenOnEveryHost() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
+        onThreeHosts(cluster -> {
             for (SimulatedHost host : cluster.hosts) {
                 host.changeSettings(settings -> settings.withPeerUrl(URI.create("http://" + host.name() + ":2381")));
             }
-            assertEquals(List.of("preflight", "preflight", "preflight"), cluster.failedGates(NEW));
-            RolloutRequest upgrade = RolloutRequest.of(RolloutKind.UPGRADE)
-                    .withHook(SimulatedHooks.INSTALL)
-                    .withTargetVersion(NEW.toString())
-                    .withOverrides(List.of("preflight"));
+            assertEquals(List.of("host1: preflight", "host2: preflight", "host3: preflight"), findRefusals(cluster));
 
-            cluster.call(api -> api.rollouts().startRollout(upgrade, Optional.empty(), OPERATOR));
+            cluster.new Run(NEW, options -> RepairFixture.overriding(GateId.PREFLIGHT, options)).client.start();
 
-            cluster.await(rollout -> cluster.installationCount() > 0);
+            cluster.fixture.await("a command runs", () -> !cluster.commands.isEmpty());
         });
     }
 
     @Test
-    void failedBackup_pausesBeforeAnyStop() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
+    void failedBackup_stopsNoMember() {
+        onThreeHosts(cluster -> {
             cluster.hosts.forEach(host -> host.disk().write(SimulatedDisk.BACKUP_DIRECTORY, Content.EMPTY));
-            cluster.start(NEW, false);
 
-            cluster.awaitState(RolloutState.PAUSED);
-            assertEquals(0, cluster.installationCount());
+            cluster.new Run(NEW).assertExits(ExitCode.FAILED).assertShown("The backup has failed");
+
+            assertEquals(List.of(), cluster.commands);
         });
     }
 
     @ParameterizedTest
-    @Tag("long")
-    @EnumSource(
-            mode = EnumSource.Mode.EXCLUDE,
-            names = {"INSTALLS_TARGET", "MISSING"})
-    void faultyHook_pausesAndSuggestedStepsRevertUpgrade(Behavior behavior) {
-        Scheduler.runMany(2, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            SimulatedHost failed = cluster.failSecondMember(behavior);
-            assertTrue(commands(cluster.rollout())
-                    .containsAll(List.of(
-                            "/etc/etcd-agent/hooks.d/install " + OLD,
-                            "etcd-agentctl start",
-                            "etcd-agentctl rollout abort && etcd-agentctl upgrade " + OLD + " --hook install")));
-
-            if (failed.unit().isStopped()) {
-                failed.installVersion(OLD);
-                assertTrue(cluster.fixture
-                        .submit(failed, OperationRequest.of(OperationKind.START))
-                        .isPresent());
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "INSTALLS_NOTHING | is healthy, but runs etcd 3.5.37, not 3.6.17.",
+                "INSTALLS_OTHER_PATCH | is healthy, but runs etcd 3.6.18, not 3.6.17.",
+                "INSTALLS_INCOMPATIBLE | is still down.",
+                "FAILS | The command failed.",
+                "FAILS_AFTER_INSTALLING | The command failed."
+            })
+    void faultyCommand_endsUpgradeAndPreviousVersionRevertsIt(Behavior behavior, String message) {
+        onThreeHosts(cluster -> {
+            withSecondCommand(cluster, behavior).assertExits(ExitCode.FAILED).assertShown(message);
+            assertEquals(2, cluster.commands.size());
+            if (behavior == Behavior.INSTALLS_INCOMPATIBLE) {
+                cluster.commands.get(1).installVersion(OLD);
+                cluster.invariants.awaitEnd(cluster::start);
             }
-            cluster.change(RolloutState.ABORTED);
-            cluster.start(OLD, false);
+            cluster.fixture.settle();
 
-            cluster.awaitState(RolloutState.SUCCEEDED);
+            cluster.new Run(OLD).assertExits(ExitCode.OK);
+
             cluster.assertRuns(OLD);
         });
     }
 
-    @Test
-    @Tag("long")
-    void resumedWhileMemberIsDown_stillSuggestsReinstalling() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            cluster.failSecondMember(Behavior.INSTALLS_INCOMPATIBLE);
+    @ParameterizedTest
+    @EnumSource(names = {"STARTS_ETCD_AND_INSTALLS", "INSTALLS_AND_STARTS_ETCD", "INSTALLS_AND_REBOOTS"})
+    void commandThatStartsEtcdOrReboots_succeeds(Behavior behavior) {
+        onThreeHosts(cluster -> {
+            withSecondCommand(cluster, behavior).assertExits(ExitCode.OK);
 
-            cluster.change(RolloutState.RUNNING);
-            cluster.change(RolloutState.PAUSED);
-
-            assertTrue(commands(cluster.rollout()).contains("/etc/etcd-agent/hooks.d/install " + OLD));
-        });
-    }
-
-    @Test
-    void hookThatInstalledNothing_runsAgainAfterResuming() {
-        Scheduler.runMany(1, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            cluster.failSecondMember(Behavior.INSTALLS_NOTHING);
-
-            cluster.change(RolloutState.RUNNING);
-
-            cluster.awaitState(RolloutState.SUCCEEDED);
             cluster.assertRuns(NEW);
         });
     }
 
     @Test
-    @Tag("long")
-    void memberRevertedToOldVersion_pausesBeforeNextStop() {
-        Scheduler.runMany(2, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            cluster.failSecondMember(Behavior.INSTALLS_NOTHING);
-            SimulatedHost first = cluster.host(cluster.rollout()
-                    .membersInState(RolloutMemberState.SUCCEEDED)
-                    .get(0));
-            first.installVersion(OLD);
-            assertTrue(cluster.fixture
-                    .submit(first, OperationRequest.of(OperationKind.RESTART))
-                    .isPresent());
+    void commandThatOnlyReboots_failsUpgrade() {
+        onThreeHosts(cluster -> withSecondCommand(cluster, Behavior.ONLY_REBOOTS)
+                .assertExits(ExitCode.FAILED)
+                .assertShown("etcd 3.6.17 is not running on "
+                        + cluster.commands.get(1).name()));
+    }
 
-            cluster.change(RolloutState.RUNNING);
+    @Test
+    void repeatedWhileMemberIsDown_leadsToStartWhichNamesVersion() {
+        onThreeHosts(cluster -> {
+            withSecondCommand(cluster, Behavior.INSTALLS_INCOMPATIBLE).assertExits(ExitCode.FAILED);
 
-            RolloutView paused = cluster.awaitState(RolloutState.PAUSED);
-            assertEquals(
-                    first,
-                    cluster.host(
-                            paused.membersInState(RolloutMemberState.FAILED).get(0)));
-            assertEquals(2, cluster.installationCount());
+            cluster.new Run(NEW).assertExits(ExitCode.FAILED).assertShown("etcd-agentctl start");
+
+            assertEquals(2, cluster.commands.size());
+            SimulatedHost down = cluster.commands.get(1);
+            cluster.start(down);
+            cluster.fixture.awaitIdle(down);
+            String refusal =
+                    Gate.summary(Gate.failed(cluster.fixture.lastOperation(down).gates()));
+            assertTrue(refusal.contains("3.8.0"), refusal);
+        });
+    }
+
+    /** A package's script has started the new version, so the member looks finished. But it still has the record. */
+    @Test
+    void repeatedAfterKillAndEarlyStart_isRefusedUntilMemberIsStarted() {
+        onThreeHosts(cluster -> {
+            Run killed = withSecondCommand(cluster, Behavior.INSTALLS_AND_STARTS_ETCD);
+            killed.client.start();
+            cluster.scheduler.waitUntil(
+                    () -> cluster.commands.size() == 2
+                            && !cluster.commands.get(1).unit().isStopped(),
+                    Scheduler.FOREVER,
+                    "the command starts etcd");
+            killed.client.killOnHost();
+            cluster.fixture.settle();
+
+            cluster.new Run(NEW).assertExits(ExitCode.FAILED).assertShown("etcd-agentctl start");
+
+            cluster.invariants.awaitEnd(cluster::start);
+            cluster.new Run(NEW).assertExits(ExitCode.OK);
+            assertEquals(3, cluster.commands.size());
         });
     }
 
     @Test
-    @Tag("long")
-    void forgedRollout_neitherSucceedsNorSuggestsItsHook() {
-        Scheduler.runMany(2, scheduler -> {
-            Cluster cluster = new Cluster(scheduler, 3);
-            cluster.failSecondMember(Behavior.INSTALLS_NOTHING);
+    void commandThatInstalledNothing_runsAgainWhenRepeated() {
+        onThreeHosts(cluster -> {
+            withSecondCommand(cluster, Behavior.INSTALLS_NOTHING).assertExits(ExitCode.FAILED);
 
-            cluster.forge("\"state\":\"pending\"", "\"state\":\"succeeded\"");
-            cluster.forge("\"state\":\"failed\"", "\"state\":\"skipped\"");
-            cluster.fixture.settle();
-            assertEquals(
-                    2,
-                    cluster.awaitState(RolloutState.PAUSED)
-                            .membersInState(RolloutMemberState.FAILED)
-                            .size());
+            cluster.new Run(NEW).assertExits(ExitCode.OK);
 
-            cluster.forge("\"hook\":\"install\"", "\"hook\":\"reboot\"");
-            List<String> commands = commands(cluster.rollout());
-            assertTrue(commands.stream().noneMatch(command -> command.contains("reboot")), commands.toString());
+            cluster.assertRuns(NEW);
+            assertEquals(4, cluster.commands.size());
+        });
+    }
+
+    @Test
+    void memberRevertedBetweenRuns_isUpgradedAgain() {
+        onThreeHosts(cluster -> {
+            withSecondCommand(cluster, Behavior.INSTALLS_NOTHING).assertExits(ExitCode.FAILED);
+            SimulatedHost first = cluster.commands.get(0);
+            first.installVersion(OLD);
+            assertTrue(cluster.fixture
+                    .submit(first, OperationRequest.of(OperationKind.RESTART))
+                    .isPresent());
+            cluster.fixture.awaitIdle(first);
+
+            cluster.new Run(NEW).assertExits(ExitCode.OK);
+
+            cluster.assertRuns(NEW);
+            assertEquals(5, cluster.commands.size());
+        });
+    }
+
+    @Test
+    void memberRevertedDuringRun_failsUpgrade() {
+        Scheduler.runSample(2, scheduler -> {
+            SimulatedUpgrades cluster = new SimulatedUpgrades(scheduler, 5);
+            Run run = cluster.new Run(NEW);
+            run.behavior = host -> {
+                if (cluster.commands.size() == 2) {
+                    restartWithOldVersion(cluster, cluster.commands.get(0));
+                }
+                return Behavior.INSTALLS_TARGET;
+            };
+
+            run.assertExits(ExitCode.FAILED)
+                    .assertShown("etcd 3.6.17 is not running on "
+                            + cluster.commands.get(0).name());
         });
     }
 }
