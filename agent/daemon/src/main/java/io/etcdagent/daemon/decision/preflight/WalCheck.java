@@ -2,7 +2,6 @@ package io.etcdagent.daemon.decision.preflight;
 
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
-import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
@@ -38,8 +37,8 @@ public final class WalCheck {
     /** How often the WAL is read at most, if etcd keeps cutting or purging segments meanwhile. */
     private static final int MAX_READS = 5;
 
-    /** Damage, with the state of the directories in which it was found. */
-    private record Damage(MemberId member, List<Fingerprint> directories, PreflightFinding finding) {}
+    /** Damage, with the state of the member and of the directories in which it was found. */
+    private record Damage(MemberStatus status, List<Fingerprint> directories, PreflightFinding finding) {}
 
     private final Supplier<Optional<LocalMember>> settings;
     private final Time time;
@@ -58,15 +57,25 @@ public final class WalCheck {
     /** Returns the damage that the last check has found, if that member still runs. Does not block. */
     public Optional<PreflightFinding> findKnown(ClusterView cluster) {
         return Optional.ofNullable(damage)
-                .filter(known ->
-                        findLocalStatus(cluster).map(MemberStatus::memberId).equals(Optional.of(known.member())))
+                .filter(known -> findLocalStatus(cluster)
+                        .map(MemberStatus::memberId)
+                        .equals(Optional.of(known.status().memberId())))
                 .map(Damage::finding);
     }
 
-    /** Checks again if there was damage, and a file has been added or removed since. */
+    /**
+     * Checks again if there was damage, and a file has been added or removed since, or etcd reports a lower index. In that
+     * case, the WAL may have been compared with the status of an earlier process that had other data.
+     */
     void checkIfChanged(ClusterView cluster) {
         Damage known = damage;
-        if (known != null && known.directories().stream().anyMatch(old -> !old.equals(Fingerprint.of(old.file())))) {
+        if (known == null) {
+            return;
+        }
+        boolean wentBack = findLocalStatus(cluster)
+                .filter(status -> status.raftAppliedIndex() < known.status().raftAppliedIndex())
+                .isPresent();
+        if (wentBack || known.directories().stream().anyMatch(old -> !old.equals(Fingerprint.of(old.file())))) {
             check(cluster);
         }
     }
@@ -87,7 +96,7 @@ public final class WalCheck {
         List<Fingerprint> directories = List.of(Fingerprint.of(files.wal()), Fingerprint.of(files.snap()));
         Optional<PreflightFinding> finding = confirmProblem(files, status);
         damage = finding.filter(PreflightFinding::blocksRestart)
-                .map(found -> new Damage(status.memberId(), directories, found))
+                .map(found -> new Damage(status, directories, found))
                 .orElse(null);
         return finding;
     }

@@ -102,6 +102,16 @@ class WalCheckTest {
     }
 
     @Test
+    void findKnown_statusWasOfEarlierProcess_forgetsTheDamage() {
+        WalCheck check = newCheck(() -> 0);
+        assertTrue(check.check(ClusterFixture.of(3).committed(32).cluster()).isPresent());
+
+        check.checkIfChanged(CLUSTER);
+
+        assertEquals(Optional.empty(), check.findKnown(CLUSTER));
+    }
+
+    @Test
     void findKnown_segmentIsPutBack_forgetsTheDamage() throws IOException {
         WalCheck check = newCheck(() -> 0);
         Path aside = Files.move(first, data.resolve("aside"));
