@@ -18,7 +18,7 @@ scenario_upgrade_with_wrong_command() {
     assert on_host host3 ln -s /bin/true /usr/local/bin/install-etcd || return 1
     upgrade_fails 3 'Command not found: install-etcd' "$recent_3_5" install-etcd || return 1
     assert output_contains 'because of host1' || return 1
-    ssh_list=ssh://host1,ssh://host2 upgrade_fails 3 'Add host3 to --host' "$recent_3_5" true || return 1
+    ssh_list=ssh://host1,ssh://host2 upgrade_fails 3 'host3 to --host' "$recent_3_5" true || return 1
     assert verify_report || return 1
 
     upgrade_fails 1 "host2 is healthy, but runs etcd $old, not $recent_3_5" "$recent_3_5" true || return 1
@@ -100,6 +100,11 @@ scenario_upgrade_with_command_that_fails_halfway() {
     upgrade_fails 1 'exit status 1' 3.7 sh -c '[ "$MEMBER_NAME" = host2 ] || { rm /usr/bin/etcd; exit 1; }; exec "$@"' sh "$installer" "$(archive 3.7)" || return 1
     assert [ "$(running_version host2)" = "$(release 3.7)" ] || return 1
     assert reinstall_on host3 3.6 || return 1
+
+    # Configuration management puts the old binary back on the finished host. It gets the new one again before any other.
+    assert exits_with 0 on_host host2 "$installer" "$(archive 3.6)" || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" upgrade "$(release 3.7)" --dry-run -- true || return 1
+    assert output_contains 'The order would be host2, ' || return 1
     reverts_to 3.6
 }
 
@@ -128,15 +133,13 @@ scenario_upgrade_survives_killed_client() {
     start_upgrade 3.7 "${pausing_installer[@]}" "$(archive 3.7)"
     assert await 120 is_at_breakpoint host3 || return 1
     assert on_host host3 pkill -KILL -f 'restart --request-id' || return 1
+    assert clear_breakpoint host3 || return 1
     wait_for_background && log "$output"
     assert [ "$exit_status" != 0 ] || return 1
-    assert clear_breakpoint host3 || return 1
     upgrade_fails 3 host3 3.7 || return 1
     run_printed_step "$admin_host" ' start' || return 1
 
     assert await_idle_cluster || return 1
-    assert make_leader host1 || return 1
-    kill_upgrade_at host3 started || return 1
     kill_upgrade_at host1 started || return 1
     assert exits_with 0 upgrade 3.7 || return 1
     log "$output"
@@ -306,7 +309,9 @@ exec_plain_member() {
 
 # reinstall_on HOST VERSION: does what the guide says for a member that is down.
 reinstall_on() {
-    exits_with 0 on_host "$1" "$installer" "$(archive "$2")" /usr/bin && exits_with 0 ctl "$1" start --settle 0 && await 60 has_no_disruption
+    exits_with 0 on_host "$1" "$installer" "$(archive "$2")" /usr/bin || return 1
+    await 30 has_no_disruption || { shows_first_screen "$1" 'etcd-agentctl start' && run_printed_step "$1"; } || return 1
+    await_idle_cluster
 }
 
 has_no_disruption() { [[ $(api host1 /v1/lock) != *'"disruption"'* ]]; }

@@ -49,9 +49,6 @@ final class RemoteRestart implements ClusterRestart.Login {
     /** The input for each host, or null if the processes can inherit it. */
     private final @Nullable RepeatedInput input;
 
-    /** Whether a host has reported a failure, which the same command line would only repeat. */
-    private boolean hostHasFailed;
-
     RemoteRestart(EtcdAgentCtl ctl, RestartTask task, List<ConnectedAgent> agents, Interruption interruption) {
         this.ctl = ctl;
         this.task = task;
@@ -84,8 +81,7 @@ final class RemoteRestart implements ClusterRestart.Login {
                     + AgentHost.joinAddresses(hosts));
         }
         return NextStep.forCaller(
-                hostHasFailed ? "To continue once the cause is fixed" : "To continue once all are healthy",
-                ctl.commandLine().withHosts(hosts).toString());
+                "To continue", ctl.commandLine().withHosts(hosts).toString());
     }
 
     /** Refuses if the command on this host would get only a part of the input. */
@@ -164,7 +160,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         if (status > Interruption.SIGNAL_BASE && (status != INTERRUPTED || interruption.isRequested())) {
             return ExitCode.UNREACHABLE;
         }
-        hostHasFailed = true;
+
         ctl.terminal().printError("That output is from " + host.name() + ". Run its steps there, if it has any.");
         ExitCode result = status == ExitCode.REFUSED.code() ? ExitCode.REFUSED : ExitCode.FAILED;
         ctl.json()

@@ -22,6 +22,7 @@ import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -129,17 +130,28 @@ public final class RestartScreen implements Console {
         if (task.reboot() && order.size() > 1 && order.stream().anyMatch(remote::isOwnHost)) {
             showProgress("This host goes last, because its reboot ends this command.");
         }
+        ExitCode result = run(restart);
+        summarize(restart, remote, result);
+        collectResults(agents);
+        return result;
+    }
+
+    /** Shows any failure at once, so that it comes before the summary and its step. */
+    private ExitCode run(ClusterRestart restart) throws IOException, InterruptedException {
         try {
             return task.isUpgrade() ? new ClusterUpgrade(task, restart, this).run() : restart.run();
-        } finally {
-            summarize(restart, remote);
-            collectResults(agents);
+        } catch (CommandException.AgentFailed e) {
+            return ctl.report(Failure.of(e.failure(), ctl.steps(e.host())));
+        } catch (CommandException e) {
+            return ctl.report(Failure.of(e));
         }
     }
 
     /** Refuses an upgrade that would leave the cluster with several versions. */
     private void requireAllOutdated(Survey survey) throws CommandException {
-        List<String> unlisted = task.isUpgrade() ? ClusterUpgrade.findOutdated(task, survey.findUnlisted()) : List.of();
+        List<String> unlisted = ClusterUpgrade.findOutdated(task, survey.findUnlisted()).stream()
+                .map(MemberHealth::name)
+                .toList();
         if (!unlisted.isEmpty()) {
             throw CommandException.refused(
                     Notice.of("Upgrade refused. Nothing was stopped.")
@@ -274,14 +286,15 @@ public final class RestartScreen implements Console {
         }
     }
 
-    private void summarize(ClusterRestart restart, RemoteRestart remote) throws CommandException {
+    private void summarize(ClusterRestart restart, RemoteRestart remote, ExitCode result) throws CommandException {
         List<Agent> done = restart.done();
         String count = done.size() + " of " + ctl.hosts().size() + " hosts are done";
         Notice notice = Notice.of(count + (done.isEmpty() ? "." : ": " + String.join(", ", names(done)) + "."));
-        if (!restart.remaining().isEmpty()) {
+        // Only a repeated upgrade verifies the cluster version.
+        if (!restart.remaining().isEmpty() || (task.isUpgrade() && result != ExitCode.OK)) {
             notice = notice.withNext(remote.stepToContinue(restart.remaining()));
         }
-        NoticeLayout.format(notice, done.size() == ctl.hosts().size() ? Color.GREEN : Color.YELLOW)
+        NoticeLayout.format(notice, result == ExitCode.OK ? Color.GREEN : Color.YELLOW)
                 .forEach(this::showProgress);
         ctl.json().setSummary(notice);
     }

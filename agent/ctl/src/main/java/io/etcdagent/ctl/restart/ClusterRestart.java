@@ -74,17 +74,25 @@ public final class ClusterRestart {
         return List.copyOf(remaining);
     }
 
-    /** Returns the order of the remaining hosts: the leader last, unless this process would not survive until then. */
+    /**
+     * Returns the order of the remaining hosts: the leader last, unless this process would not survive until then. In an upgrade,
+     * a host that has only lost the new binary gets it back before the cluster version can rise.
+     */
     public List<Agent> order() throws CommandException {
         if (remaining.size() <= 1) {
             return remaining();
         }
-        List<String> leaders = remaining.get(0).health().members().stream()
+        List<MemberHealth> members = remaining.get(0).health().members();
+        List<String> leaders = members.stream()
                 .filter(MemberHealth::leader)
+                .map(MemberHealth::id)
+                .toList();
+        List<String> outdated = ClusterUpgrade.findOutdated(task, members).stream()
                 .map(MemberHealth::id)
                 .toList();
         return remaining.stream()
                 .sorted(Comparator.comparing((Agent agent) -> task.reboot() && login.isOwnHost(agent))
+                        .thenComparing(agent -> outdated.contains(agent.node().memberId()))
                         .thenComparing(agent -> leaders.contains(agent.node().memberId())))
                 .toList();
     }
@@ -144,18 +152,34 @@ public final class ClusterRestart {
 
     /** Goes through the remaining hosts. */
     public ExitCode run() throws CommandException, IOException, InterruptedException {
-        while (!remaining.isEmpty()) {
-            // The leader may have changed.
-            Agent agent = order().get(0);
-            ExitCode result = restart(agent);
-            if (result != ExitCode.OK) {
-                return result;
-            }
+        ExitCode result = ExitCode.OK;
+        while (result == ExitCode.OK && !remaining.isEmpty()) {
+            result = runNext();
+        }
+        return result;
+    }
+
+    /** Runs the task on the next of the remaining hosts. */
+    ExitCode runNext() throws CommandException, IOException, InterruptedException {
+        // The leader may have changed.
+        Agent agent = order().get(0);
+        ExitCode result = restart(agent);
+        if (result == ExitCode.OK) {
             remaining.remove(agent);
             done.add(agent);
             turn.extendPatience();
         }
-        return ExitCode.OK;
+        return result;
+    }
+
+    /** Repeats the dry run of a host that is done, and puts the host back unless it needs nothing. Empty after a signal. */
+    Optional<OperationView> recheck(Agent agent) throws CommandException, InterruptedException {
+        Optional<OperationView> result = turn.take(agent, List.of(task.dryRun()));
+        if (result.isPresent() && !result.get().skipped()) {
+            done.remove(agent);
+            remaining.add(agent);
+        }
+        return result;
     }
 
     private ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException {
@@ -293,7 +317,7 @@ public final class ClusterRestart {
         if (!task.reboot()) {
             notice = notice.withDetail("That host starts etcd by itself once the command has ended.");
         }
-        if (!task.reboot() && !console.isInterrupted()) {
+        if (!task.reboot() && !task.isUpgrade() && !console.isInterrupted()) {
             notice = notice.withDetail("If the command reboots the host, leave that to --reboot instead.");
         }
         agent.showFailure(notice.withNext(NextStep.here("To check its progress", Show.PROGRESS)));

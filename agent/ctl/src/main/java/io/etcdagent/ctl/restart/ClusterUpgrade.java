@@ -5,7 +5,6 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Place;
@@ -15,11 +14,12 @@ import java.util.Objects;
 import java.util.Optional;
 
 /**
- * What an upgrade adds to a {@link ClusterRestart}: a backup before it, and a verification of the whole cluster after it.
+ * What an upgrade adds to a {@link ClusterRestart}: a backup before it, and a verification of the finished hosts after each step.
  * The checks of each host are gates of its stop. Nothing is stored, because the members' versions show how far an upgrade
  * has come.
  */
 public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console console) {
+    private static final String INCOMPLETE = "The upgrade is not complete.";
 
     /** Returns what the operator must know before confirming, such as the point of no return. */
     public static Optional<String> findPrecautions(List<OperationView> dryRuns) {
@@ -31,12 +31,14 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
                 .findFirst();
     }
 
-    /** Returns the names of those voters that are not known to run the task's version. */
-    public static List<String> findOutdated(RestartTask task, List<MemberHealth> members) {
+    /**
+     * Returns the members that an upgrade still has to change, or none for another task. Learners count too, because etcd raises
+     * the cluster version only when they have the version.
+     */
+    public static List<MemberHealth> findOutdated(RestartTask task, List<MemberHealth> members) {
         return members.stream()
-                .filter(member -> !member.learner()
+                .filter(member -> task.isUpgrade()
                         && !member.version().equals(task.options().targetVersion()))
-                .map(MemberHealth::name)
                 .toList();
     }
 
@@ -46,27 +48,62 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
             Agent first = restart.order().get(0);
             console.showProgress("Backup on " + first.node().memberName() + ": " + first.backUp());
         }
-        ExitCode result = restart.run();
-        return result == ExitCode.OK ? verify(restart.done().get(0)) : result;
+        Optional<List<String>> state = recheckDoneHosts();
+        while (state.isPresent() && !restart.remaining().isEmpty()) {
+            ExitCode result = restart.runNext();
+            if (result != ExitCode.OK) {
+                return result;
+            }
+            state = recheckDoneHosts();
+        }
+        if (state.isEmpty()) {
+            return ExitCode.FAILED;
+        }
+        // A member may have joined meanwhile.
+        Agent agent = restart.done().get(0);
+        List<String> outdated = findOutdated(task, agent.health().members()).stream()
+                .map(MemberHealth::name)
+                .toList();
+        if (!outdated.isEmpty()) {
+            agent.showFailure(describeLack(outdated));
+            return ExitCode.FAILED;
+        }
+        state.get().forEach(console::showProgress);
+        return ExitCode.OK;
     }
 
-    /** Judges by what runs now. Configuration management may have put the old version back, or a member may have joined. */
-    private ExitCode verify(Agent agent) throws CommandException, InterruptedException {
-        OperationView repeated = agent.run(task.dryRun());
-        List<String> outdated = findOutdated(task, agent.health().members());
-        if (repeated.skipped() && outdated.isEmpty()) {
-            Objects.requireNonNull(repeated.notice()).details().forEach(console::showProgress);
-            return ExitCode.OK;
-        }
-        List<String> causes = outdated.isEmpty()
-                ? repeated.gates().stream()
+    /**
+     * Verifies that the hosts that are done still have the version. Configuration management may have put the old one back,
+     * which would not start once the last member has been upgraded.
+     *
+     * @return what the agents say about the cluster version, or empty if the upgrade must not go on
+     */
+    private Optional<List<String>> recheckDoneHosts() throws CommandException, InterruptedException {
+        List<String> state = List.of();
+        for (Agent agent : restart.done()) {
+            OperationView result = restart.recheck(agent).orElse(null);
+            if (result == null) {
+                return Optional.empty();
+            }
+            if (!result.skipped()) {
+                List<String> causes = GateView.rootCauses(result.gates()).stream()
                         .filter(gate -> !gate.passed())
                         .map(GateView::evidence)
-                        .toList()
-                : List.of("etcd " + task.options().targetVersion() + " is not running on " + Place.joinNames(outdated)
-                        + ".");
-        agent.showFailure(
-                Notice.of("The upgrade is not complete.").withDetails(causes).withNext(NextStep.findCause()));
-        return ExitCode.FAILED;
+                        .toList();
+                agent.showFailure(
+                        causes.isEmpty()
+                                ? describeLack(List.of(agent.node().memberName()))
+                                : Notice.of(INCOMPLETE).withDetails(causes));
+                return Optional.empty();
+            }
+            state = Objects.requireNonNull(result.notice()).details();
+        }
+        return Optional.of(state);
+    }
+
+    private Notice describeLack(List<String> members) {
+        return Notice.of(INCOMPLETE)
+                .withDetail("etcd " + task.options().targetVersion() + " is not running on " + Place.joinNames(members)
+                        + ", or was replaced there.");
     }
 }

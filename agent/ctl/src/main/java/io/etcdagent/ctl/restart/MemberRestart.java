@@ -107,7 +107,10 @@ public record MemberRestart(RestartTask task, Agent agent, Machine machine, Cons
                 .withDetail(
                         task.reboot()
                                 ? "Leave the reboot to --reboot alone."
-                                : "To have the reboots take turns, use --reboot instead.");
+                                : "To have the reboots take turns, use "
+                                        + (task.isUpgrade()
+                                                ? "'rolling-restart --reboot' afterward."
+                                                : "--reboot instead."));
         if (delay.compareTo(IMMINENT_SHUTDOWN_DELAY) <= 0 && !task.options().allowOutage()) {
             agent.showFailure(notice.withDetail("The member stays stopped, and its maintenance ends after the boot.")
                     .withNext(NextStep.forUnit(

@@ -237,12 +237,18 @@ public final class MemberLifecycle {
                     .withDetail(assessment.cause())
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
-                    .withNext(NextStep.findCause())
-                    .withNext(NextStep.here(
-                                    "To take over manually",
-                                    new Shell("systemctl stop etcd-agent etcd-agent-rescue.timer"))
-                            .optional());
-            return OperationResult.unfinished(notice).withGates(failedGates);
+                    .withNext(NextStep.findCause());
+            if (down) {
+                // The gates know only that the unit has failed. The diagnosis has the step for the cause.
+                return OperationResult.unfinished(notice)
+                        .withGates(failedGates.stream()
+                                .map(gate -> gate.withNext(List.of()))
+                                .toList());
+            }
+            NextStep takeOver = NextStep.here(
+                    "To take over manually", new Shell("systemctl stop etcd-agent etcd-agent-rescue.timer"));
+            return OperationResult.unfinished(notice.withNext(takeOver.optional()))
+                    .withGates(failedGates);
         }
         if (failedGates.isEmpty() && !start.hasAttemptedStart()) {
             // Another program has started etcd, so the data may have been moved from under it.

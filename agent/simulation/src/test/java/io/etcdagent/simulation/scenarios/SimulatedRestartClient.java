@@ -139,7 +139,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                         new CommandException(ExitCode.UNREACHABLE, Notice.of(host.name() + " does not respond.")));
     }
 
-    /** Returns whether the hosts are of one cluster, and include every voter that an upgrade has to change. */
+    /** Returns whether the hosts are of one cluster, and include every member that an upgrade has to change. */
     private boolean isUsableList(List<HealthReport> reports) {
         List<String> listed =
                 reports.stream().map(report -> report.node().memberId()).toList();
@@ -152,8 +152,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                                 .distinct()
                                 .count()
                         <= 1
-                && (!task.isUpgrade()
-                        || ClusterUpgrade.findOutdated(task, unlisted).isEmpty());
+                && ClusterUpgrade.findOutdated(task, unlisted).isEmpty();
     }
 
     /** Returns whether there is only one process, which runs on the member's host. */

@@ -63,9 +63,6 @@ final class SimulatedUpgrades {
     /** The hosts on which a command has begun, in that order and with repetitions. */
     final List<SimulatedHost> commands = new ArrayList<>();
 
-    /** Whether a learner is not listed. etcd then keeps the cluster version, and the upgrade succeeds with a hint. */
-    boolean leavesOutLearner;
-
     SimulatedUpgrades(Scheduler scheduler, int... sizes) {
         this.scheduler = scheduler;
         fixture = new RepairFixture(scheduler, settings -> settings.withVersion(OLD), sizes);
@@ -181,7 +178,7 @@ final class SimulatedUpgrades {
                                             .settings()
                                             .version()
                                             .equals(target))
-                            && (leavesOutLearner || clusterVersion().equals(target.withoutPatch())));
+                            && clusterVersion().equals(target.withoutPatch()));
         }
     }
 

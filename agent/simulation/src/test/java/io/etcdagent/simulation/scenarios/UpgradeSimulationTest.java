@@ -116,15 +116,17 @@ class UpgradeSimulationTest {
     }
 
     @Test
-    void upgrade_standbyLearnerWithoutAgent_upgradesVoters() {
+    void upgrade_standbyLearnerWithoutAgent_isRefusedUntilItHasVersion() {
         onThreeHosts(cluster -> {
-            UnusualMemberSimulationTest.addLearner(cluster.scheduler, cluster.fixture)
-                    .crash(Duration.ofDays(1));
-            cluster.leavesOutLearner = true;
+            SimulatedHost learner = UnusualMemberSimulationTest.addLearner(cluster.scheduler, cluster.fixture);
+            learner.crash(Duration.ofDays(1));
             cluster.scheduler.sleep(Duration.ofMinutes(2), "let the registration expire");
+            cluster.new Run(NEW).assertExits(ExitCode.REFUSED);
 
-            cluster.new Run(NEW).assertExits(ExitCode.OK).assertShown("Install it on learner");
-
+            learner.installVersion(NEW);
+            learner.unit().kill(Duration.ZERO);
+            cluster.scheduler.sleep(Duration.ofMinutes(1), "let it start again");
+            cluster.new Run(NEW).assertExits(ExitCode.OK);
             assertEquals(3, cluster.commands.size());
         });
     }
@@ -341,6 +343,27 @@ class UpgradeSimulationTest {
 
             cluster.assertRuns(NEW);
             assertEquals(5, cluster.commands.size());
+        });
+    }
+
+    @Test
+    void binaryRevertedDuringRun_endsBeforePointOfNoReturnAndIsRepairedFirst() {
+        onThreeHosts(cluster -> {
+            Run run = cluster.new Run(NEW);
+            run.behavior = host -> {
+                if (cluster.commands.size() == 2) {
+                    cluster.commands.get(0).installVersion(OLD);
+                }
+                return Behavior.INSTALLS_TARGET;
+            };
+
+            run.assertExits(ExitCode.FAILED).assertShown("was replaced there");
+
+            assertEquals(OLD.withoutPatch(), cluster.clusterVersion());
+            SimulatedHost reverted = cluster.commands.get(0);
+            cluster.new Run(NEW).assertExits(ExitCode.OK);
+            assertEquals(reverted, cluster.commands.get(2));
+            cluster.assertRuns(NEW);
         });
     }
 

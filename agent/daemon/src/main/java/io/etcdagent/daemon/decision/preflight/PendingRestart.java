@@ -23,8 +23,10 @@ import java.util.stream.Stream;
  * @param error the problem that may have prevented changes from being detected, with its remedy
  * @param reloadNeeded whether systemd has not loaded the unit's current files, which a restart would not apply. The
  *     error then says so
+ * @param binaryReplaced whether one of the changes is that the next start would run another program
  */
-public record PendingRestart(List<String> reasons, Optional<Notice> error, boolean reloadNeeded) {
+public record PendingRestart(
+        List<String> reasons, Optional<Notice> error, boolean reloadNeeded, boolean binaryReplaced) {
 
     /** What a conditional restart does: it goes on, is skipped, or fails. */
     public enum Need {
@@ -42,7 +44,7 @@ public record PendingRestart(List<String> reasons, Optional<Notice> error, boole
     public static final NextStep RELOAD = NextStep.here("To load the unit's files", RELOAD_UNITS);
 
     public PendingRestart(List<String> reasons, Optional<Notice> error) {
-        this(reasons, error, false);
+        this(reasons, error, /* reloadNeeded= */ false, /* binaryReplaced= */ false);
     }
 
     static PendingRestart unknown(Notice error) {

@@ -108,8 +108,10 @@ public final class PendingRestartCheck {
                     .withNext(PendingRestart.RELOAD));
         }
         nextStart.errors().forEach(problem -> errors.add(Notice.of(problem.message() + ".")));
+        Optional<Path> replacedBinary = Optional.empty();
         try {
-            findReplacedBinary(process, nextStart).ifPresent(program -> reasons.add(program + " was replaced"));
+            replacedBinary = findReplacedBinary(process, nextStart);
+            replacedBinary.ifPresent(program -> reasons.add(program + " was replaced"));
         } catch (IOException e) {
             errors.add(accessError(e));
         }
@@ -138,7 +140,8 @@ public final class PendingRestartCheck {
                 && file.write(baseline, "After a restart, the agent may report a touched file as changed.")) {
             savedBaseline = baseline;
         }
-        return new PendingRestart(reasons, errors.stream().findFirst(), nextStart.reloadNeeded());
+        return new PendingRestart(
+                reasons, errors.stream().findFirst(), nextStart.reloadNeeded(), replacedBinary.isPresent());
     }
 
     /** Returns the reason if the input has changed. Adds the input to the digests if it is new. */

@@ -53,7 +53,7 @@ public final class AgentRegistry implements AutoCloseable {
     private static final Duration STARTUP_POLL_INTERVAL = Duration.ofMillis(500);
 
     /**
-     * How often to check whether the local member or the cluster key was replaced. Must be shorter than the rollout
+     * How often to check whether the local member was replaced. Must be shorter than the rollout
      * planner's timeout for agent registration.
      */
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(3);

@@ -80,30 +80,27 @@ public final class UpgradeStopOperation extends StopOperation {
         return gates;
     }
 
-    /** Returns empty unless the member runs the target version, and nothing is wrong that the gates would name. */
+    /**
+     * Returns empty unless the member runs the target version, and nothing is wrong that the gates would name. If its binary was
+     * replaced since, as by configuration management, its next start might fail once the cluster version has risen.
+     */
     private Optional<OperationResult> skipIfUpgraded() throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
         Map<Member, EtcdVersion> versions = UpgradePath.versions(cluster);
-        boolean upgraded =
+        boolean runsTarget =
                 cluster.localMember().map(versions::get).filter(target::equals).isPresent();
-        if (!upgraded
+        if (!runsTarget
+                || localEtcd.checkPendingRestart().binaryReplaced()
                 || !versions.keySet()
-                        .containsAll(cluster.members().orElseThrow().voters())
+                        .containsAll(cluster.members().orElseThrow().members())
                 || !UpgradePath.check(target, cluster).passed()) {
             return Optional.empty();
         }
         Notice notice = Notice.of(run.node().memberName() + " already runs etcd " + target + ".");
-        List<Member> behind = cluster.members().orElseThrow().members().stream()
-                .filter(member -> !target.equals(versions.get(member)))
-                .toList();
-        if (behind.isEmpty()) {
-            return Optional.of(awaitClusterVersion(notice));
-        }
-        return Optional.of(OperationResult.skipped(
-                behind.stream().allMatch(Member::learner)
-                        ? notice.withDetail("All voters run etcd " + target + ". Install it on " + Member.labels(behind)
-                                + " too: etcd raises the cluster version only when the learners run it.")
-                        : notice));
+        return Optional.of(
+                versions.values().stream().allMatch(target::equals)
+                        ? awaitClusterVersion(notice)
+                        : OperationResult.skipped(notice));
     }
 
     private OperationResult awaitClusterVersion(Notice skipped) throws InterruptedException {
