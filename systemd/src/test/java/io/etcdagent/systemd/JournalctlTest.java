@@ -29,7 +29,6 @@ class JournalctlTest {
                 --lines=*) lines=${arg#*=} ;;
                 esac
             done
-            [ -s entries ] || exit 1
             tail -n "$lines" entries
             """;
 
