@@ -47,7 +47,7 @@ final class MaintenanceInvariants {
                 <= 1;
     }
 
-    /** Exempts from S1 a restart that another program is about to make of a member that does not serve anyway. */
+    /** Exempts from S1 a restart that another program is about to make, and that S10 does not let the guard block. */
     void excuseRestart(SimulatedHost host) {
         excused.add(host);
     }
@@ -89,6 +89,10 @@ final class MaintenanceInvariants {
 
     boolean hasRecord(SimulatedHost host) {
         return records().stream().anyMatch(key -> key.value().contains("\"host\":\"" + host.name() + "\""));
+    }
+
+    boolean hasRecordOfStop() {
+        return records().stream().anyMatch(key -> key.value().contains("\"kind\":\"stop\""));
     }
 
     private List<KeyValue> records() {

@@ -207,7 +207,8 @@ final class UpgradeSchedule {
         }
         String boot = host.bootId();
         SimulatedGuard job = SimulatedGuard.submit(scheduler, host, Job.RESTART, state -> {
-            if (state == SimulatedGuard.State.PROCEEDED && !fixture.node(host).hasQuorum()) {
+            if (state == SimulatedGuard.State.PROCEEDED
+                    && (!fixture.node(host).hasQuorum() || isSpareBesideMaintenance(host))) {
                 cluster.invariants.excuseRestart(host);
             }
         });
@@ -216,6 +217,18 @@ final class UpgradeSchedule {
             scheduler.waitUntil(() -> !host.bootId().equals(boot), PATIENCE, "the job waits");
             job.abandon();
         });
+    }
+
+    /** Returns whether a quorum serves without the host and a stopped member. By S10, the guard then blocks no restart. */
+    private boolean isSpareBesideMaintenance(SimulatedHost host) {
+        List<SimulatedHost> others =
+                cluster.hosts.stream().filter(other -> other != host).toList();
+        return cluster.invariants.hasRecordOfStop()
+                && others.stream()
+                                .filter(other ->
+                                        fixture.node(other).hasQuorum() && !cluster.invariants.hasRecord(other))
+                                .count()
+                        > cluster.hosts.size() / 2;
     }
 
     private void awaitOrInterrupt(BooleanSupplier condition) {
