@@ -102,6 +102,7 @@ import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
+import io.etcdagent.daemon.operation.replace.RestoreServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.RollbackAcceptance;
 import io.etcdagent.daemon.operation.replace.StagingEtcd;
@@ -180,6 +181,7 @@ public final class Agent implements AutoCloseable {
     private final PreflightMonitor preflightMonitor;
     private final EvidenceMonitor evidence;
     private final ReplacementServices replacement;
+    private final RestoreServices restore;
     private final HostAssessor assessor;
     private final DiagnosisMonitor diagnoses;
 
@@ -260,6 +262,7 @@ public final class Agent implements AutoCloseable {
                 time);
         backups = newBackups();
         replacement = newReplacementServices();
+        restore = newRestoreServices();
         assessor = newAssessor();
         diagnoses = new DiagnosisMonitor(assessor, cluster, time);
 
@@ -314,7 +317,7 @@ public final class Agent implements AutoCloseable {
         rollouts.close();
         // An operation may still have to start etcd, so it must not wait for a backup on a hung disk.
         operations.close();
-        replacement.uploads().deleteAll();
+        restore.uploads().deleteAll();
         backups.close();
         findings.close();
         diagnoses.close();
@@ -438,7 +441,7 @@ public final class Agent implements AutoCloseable {
                 replacement.inspector(),
                 this::runPreflight,
                 preflightMonitor::latestReport,
-                replacement.restoredData()::bestSource,
+                restore.restoredData()::bestSource,
                 this::settings);
     }
 
@@ -471,19 +474,9 @@ public final class Agent implements AutoCloseable {
                 .filter(member -> member.settings().dataDirectory().certain())
                 .map(member ->
                         new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
-        // The listeners open before the start, so this is the last moment at which every copy is a leftover.
-        Uploads uploads = new Uploads(config.stateDirectory(), time);
-        uploads.deleteAll();
         return new ReplacementServices(
                 new MemberData(data),
                 new StagingEtcd(this::readNextStart, config.member(), platform.processLauncher()),
-                new RestoredData(
-                        config.member(),
-                        config.stateDirectory(),
-                        config.backups().directory(),
-                        platform.etcdSearchPath(config.deployment()),
-                        platform.processLauncher()),
-                uploads,
                 new RebuildParticipant(data),
                 config.credentials(),
                 new DataInspector(this::settings, connections, keys, rollbacks::highWaterMark),
@@ -493,6 +486,21 @@ public final class Agent implements AutoCloseable {
                 rollbacks,
                 backups::latest,
                 cluster::disruptionRecordOf);
+    }
+
+    private RestoreServices newRestoreServices() {
+        // The listeners open before the start, so this is the last moment at which every copy is a leftover.
+        Uploads uploads = new Uploads(config.stateDirectory(), time);
+        uploads.deleteAll();
+        return new RestoreServices(
+                replacement,
+                new RestoredData(
+                        config.member(),
+                        config.stateDirectory(),
+                        config.backups().directory(),
+                        platform.etcdSearchPath(config.deployment()),
+                        platform.processLauncher()),
+                uploads);
     }
 
     private OperationServices newOperationServices() {
@@ -528,13 +536,11 @@ public final class Agent implements AutoCloseable {
                         observer,
                         diagnoses,
                         connections,
-                        new PeerStreams.Measured(platform.network().tcp(), nodeMonitor, time),
+                        new PeerStreams.Measured(platform.network().tcp(), nodeMonitor::readInactivePeers, time),
                         coordination,
                         config.verifyTimeout(),
                         time),
-                new GateCheck(localEtcd, observer, diagnoses, coordination),
-                new UpgradeCheck(this::readNextStart, () -> settings().map(LocalMember::settings), time),
-                host.rebootCheck());
+                new GateCheck(localEtcd, observer, diagnoses, coordination));
     }
 
     private Operations newOperations() {
@@ -542,7 +548,13 @@ public final class Agent implements AutoCloseable {
                 this::quota, freeDiskSpace(), diskSpace::reportedFreeBytes, nodeMonitor::isSendingSnapshot);
         return new Operations(
                 services,
-                new OperationCatalog(services, replacement, storage)::specOf,
+                new OperationCatalog(
+                        services,
+                        new UpgradeCheck(this::readNextStart, () -> settings().map(LocalMember::settings), time),
+                        host.rebootCheck(),
+                        replacement,
+                        restore,
+                        storage)::specOf,
                 host.bootIdSource(),
                 new DependentServices(
                         host.unit(), config.stateDirectory().resolve("dependents.json"), config.verifyTimeout(), time),
@@ -613,7 +625,7 @@ public final class Agent implements AutoCloseable {
                 guard::decide,
                 backups::view,
                 backups::submit,
-                new UploadsApi(replacement.uploads(), selfRestart::checkBefore),
+                new UploadsApi(restore.uploads(), selfRestart::checkBefore),
                 metrics::render);
     }
 

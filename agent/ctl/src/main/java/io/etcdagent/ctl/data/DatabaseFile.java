@@ -5,7 +5,6 @@ import static io.etcdagent.ctl.core.CommandException.usage;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
-import io.etcdagent.ctl.data.DataCommands.ValueOptions;
 import io.etcdagent.ctl.data.KeyPrinter.Column;
 import io.etcdagent.ctl.data.ValuePrinter.Absence;
 import io.etcdagent.ctl.terminal.ProgressLine;

@@ -5,7 +5,6 @@ import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.NoticeLayout;
-import io.etcdagent.ctl.data.DataCommands.ValueOptions;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Terminal;

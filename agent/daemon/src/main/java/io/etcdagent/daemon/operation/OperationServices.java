@@ -1,11 +1,9 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.decision.diagnosis.Advisor;
-import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.coordination.Keys;
-import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 
@@ -23,6 +21,4 @@ public record OperationServices(
         Keys keys,
         Coordination coordination,
         MemberLifecycle lifecycle,
-        GateCheck gates,
-        UpgradeCheck upgradeCheck,
-        RebootCheck rebootCheck) {}
+        GateCheck gates) {}

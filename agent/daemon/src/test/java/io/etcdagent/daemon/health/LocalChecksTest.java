@@ -3,8 +3,8 @@ package io.etcdagent.daemon.health;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.decision.advice.SpacePlanner;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Quota;
-import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -26,7 +26,7 @@ class LocalChecksTest {
             DiagnosisId id, long inUse, String command) {
         SpacePlanner space = new SpacePlanner(
                 ClusterFixture.withLeader(1, 1).dbSize(1, 900, inUse).cluster(), new Quota(1000));
-        CheckView warning = CheckView.warning(id, "Full.", "", ClusterFixture.SPELLING.spell(Thresholds.SHOW_SPACE));
+        CheckView warning = CheckView.warning(id, "Full.", "", ClusterFixture.SPELLING.spell(Steps.SHOW_SPACE));
 
         CheckView result = LocalChecks.withSpaceSteps(warning, space, ClusterFixture.SPELLING);
 

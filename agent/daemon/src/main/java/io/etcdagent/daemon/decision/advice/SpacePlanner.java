@@ -8,7 +8,6 @@ import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action.Control;
@@ -144,7 +143,7 @@ public final class SpacePlanner {
                 ? List.of(Steps.CLEAR_ALARM)
                 : List.of(
                         COMPACT_AND_CLEAR_ALARM,
-                        Thresholds.SHOW_SPACE
+                        Steps.SHOW_SPACE
                                 .withPurpose("To see first what takes the space")
                                 .optional());
     }
@@ -193,7 +192,7 @@ public final class SpacePlanner {
         steps.add(
                 hasAlarm()
                         ? Steps.CLEAR_ALARM.withPurpose("After either, to clear the alarm")
-                        : Thresholds.SHOW_SPACE.withPurpose("After a deletion, to see how to reclaim its space"));
+                        : Steps.SHOW_SPACE.withPurpose("After a deletion, to see how to reclaim its space"));
         return steps;
     }
 

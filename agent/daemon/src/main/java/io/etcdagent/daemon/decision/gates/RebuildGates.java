@@ -8,8 +8,8 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.labels;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
+import io.etcdagent.daemon.decision.assessment.DataSource;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -33,9 +33,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.Set;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** The gates for creating a new cluster from the data on this node. */
@@ -160,43 +158,6 @@ public final class RebuildGates {
      * @param revision the revision of its data; empty if it has no data
      */
     public record LocalState(boolean aliveVoter, OptionalLong revision) {}
-
-    /**
-     * The database file from which the new cluster is created.
-     *
-     * @param description the file and its revision, for messages
-     * @param index the consistent index
-     * @param members the members stored in the file
-     * @param digest identifies a backup by its content; empty for the member's own data
-     * @param condition what opening the file has shown, without a check of all its pages
-     * @param error a sentence that explains why this host cannot restore the file now; empty if it can
-     */
-    public record DataSource(
-            String description,
-            long revision,
-            long index,
-            List<Member> members,
-            Optional<String> digest,
-            SourceCondition condition,
-            Optional<String> error) {
-
-        public static DataSource unreadable(SourceCondition condition, String reason) {
-            return new DataSource("no data", 0, 0, List.of(), Optional.empty(), condition, Optional.of(reason));
-        }
-
-        public DataSource withError(String reason) {
-            return new DataSource(description, revision, index, members, digest, condition, Optional.of(reason));
-        }
-
-        public Set<MemberId> memberIds() {
-            return members.stream().map(Member::id).collect(Collectors.toSet());
-        }
-
-        public boolean isReadable() {
-            // Even an empty store has revision 1.
-            return revision > 0;
-        }
-    }
 
     /**
      * The lag of the source behind the cluster, in Raft entries.

@@ -3,14 +3,10 @@ package io.etcdagent.daemon.decision.gates;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
-import io.etcdagent.daemon.decision.preflight.StartSafety;
-import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -155,19 +151,5 @@ public final class RestoreGates {
                     .withRetry(RetryOption.override(GateId.SAME_CLUSTER));
         }
         return result.toView(GateId.SAME_CLUSTER, false, overrides);
-    }
-
-    /** Checks the start of a member that was stopped for a rebuild on the host of {@code source}. */
-    public static GateView notRebuilt(String source, ClusterView cluster, Set<GateId> overrides, Spelling spelling) {
-        // No retry option: pasting the override could give two clusters.
-        GateResult result = StartSafety.mayReturnAfterRebuildStop(cluster)
-                ? pass("The old cluster serves.")
-                : fail(
-                        "This member was stopped for a restore or rebuild on " + source
-                                + ", which may already have a new cluster.",
-                        "Override this gate only if " + source
-                                + " still has its old data and no operation, or is lost for good.",
-                        cluster.otherClusters().isEmpty() ? spelling.spell(Steps.START_ALL) : NextStep.findCause());
-        return result.toView(GateId.NOT_REBUILT, false, overrides);
     }
 }

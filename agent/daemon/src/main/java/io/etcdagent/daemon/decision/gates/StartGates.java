@@ -5,6 +5,8 @@ import static io.etcdagent.daemon.decision.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.decision.gates.GateResult.fail;
 import static io.etcdagent.daemon.decision.gates.GateResult.pass;
 
+import io.etcdagent.daemon.decision.preflight.StartSafety;
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -313,5 +315,19 @@ public final class StartGates {
 
     private NextStep showLog() {
         return spelling.here("To read etcd's log", Control.LOG);
+    }
+
+    /** Checks the start of a member that was stopped for a rebuild on the host of {@code source}. */
+    public static GateView notRebuilt(String source, ClusterView cluster, Set<GateId> overrides, Spelling spelling) {
+        // No retry option: pasting the override could give two clusters.
+        GateResult result = StartSafety.mayReturnAfterRebuildStop(cluster)
+                ? pass("The old cluster serves.")
+                : fail(
+                        "This member was stopped for a restore or rebuild on " + source
+                                + ", which may already have a new cluster.",
+                        "Override this gate only if " + source
+                                + " still has its old data and no operation, or is lost for good.",
+                        cluster.otherClusters().isEmpty() ? spelling.spell(Steps.START_ALL) : NextStep.findCause());
+        return result.toView(GateId.NOT_REBUILT, false, overrides);
     }
 }

@@ -13,7 +13,6 @@ import io.etcdagent.daemon.observation.cluster.Detail;
 import io.etcdagent.daemon.observation.cluster.Finding;
 import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.daemon.observation.resources.NodeMonitor;
 import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.DiagnosisId;
@@ -225,7 +224,9 @@ public final class PreflightMonitor implements AutoCloseable {
             return Stream.empty();
         }
         Stream<Finding> critical = Stream.concat(
-                NodeMonitor.toFindings(latestChecks(), id),
+                Stream.ofNullable(preflightCheck)
+                        .filter(check -> check.state() == CheckState.CRITICAL)
+                        .map(check -> Finding.of(Symptom.PREFLIGHT, id)),
                 wal.findKnown(view).map(damage -> Finding.of(Symptom.WAL_UNUSABLE, id)).stream());
         boolean rolledBack = latestReport.has(PreflightFinding.Kind.MEMBER_ROLLED_BACK)
                 && view.quorum() != Quorum.SERVING

@@ -18,6 +18,7 @@ import io.etcdagent.daemon.observation.history.IncidentTracker.Cause;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Certainty;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Condition;
 import io.etcdagent.daemon.observation.history.IncidentTracker.Entry;
+import io.etcdagent.daemon.operation.engine.IncidentLog;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.Incident;
 import io.etcdagent.protocol.IncidentKind;
@@ -41,7 +42,7 @@ import org.slf4j.LoggerFactory;
  * Records the incidents that this host sees, and the times in which its agent did not run. Health checks and requests
  * use only memory. The history thread calls {@link #flush} for all I/O, during which it holds no lock.
  */
-public final class IncidentHistory {
+public final class IncidentHistory implements IncidentLog {
 
     private static final Logger log = LoggerFactory.getLogger(IncidentHistory.class);
 
@@ -167,6 +168,7 @@ public final class IncidentHistory {
     }
 
     /** Notes an event of a local operation. Does not block. */
+    @Override
     public synchronized void onOperation(OperationView operation) {
         restore.onOperation(operation, time.nanos());
     }
@@ -225,6 +227,7 @@ public final class IncidentHistory {
     }
 
     /** Waits for the signal or for the next {@link #flush}, and records a pause if the wait ends late. */
+    @Override
     public void await(Time.Signal signal) throws InterruptedException {
         synchronized (this) {
             wakeUpNanos = time.nanos() + flushInterval.toNanos();
@@ -242,6 +245,7 @@ public final class IncidentHistory {
      *
      * @param stopping whether the agent is shutting down
      */
+    @Override
     public void flush(boolean stopping) {
         if (!stopping) {
             recordElections();

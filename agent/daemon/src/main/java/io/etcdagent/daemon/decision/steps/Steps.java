@@ -53,6 +53,9 @@ public final class Steps {
     public static final Step SHOW_PEER_URL_UPDATE =
             Step.FIND_CAUSE.withPurpose("If the address has changed, to see the commands that apply it");
 
+    /** The step for a lack of space. The health report replaces it if it already knows what the database needs. */
+    public static final Step SHOW_SPACE = Step.here("To see what takes the space", Show.PREFIXES);
+
     public static final Step CLEAR_ALARM = Step.here("To clear the alarm", Operate.of(OperationKind.CLEAR_ALARM));
     public static final Step ACCEPT_ROLLBACK = Step.here(
                     "To continue with the restored data", Call.of(Call.Kind.ACCEPT_ROLLBACK))

@@ -18,7 +18,6 @@ import io.etcdagent.daemon.observation.cluster.Symptom;
 import io.etcdagent.daemon.observation.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.WireEnum;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
@@ -224,7 +223,7 @@ public final class NodeMonitor implements AutoCloseable {
     }
 
     /** Asks the local etcd for the serving members that it does not consider connected. Empty if it does not say. */
-    List<MemberId> readInactivePeers() {
+    public List<MemberId> readInactivePeers() {
         try {
             return EtcdMetrics.read(http, sourcesSupplier.get().metricsUrls(), time.nanos(), this::isServing)
                     .load()
@@ -338,18 +337,14 @@ public final class NodeMonitor implements AutoCloseable {
     private List<Finding> evaluate(ClusterView view) {
         findings = view.localId()
                 .filter(id -> measuredPid != 0)
-                .map(id -> Stream.concat(vitals().findings(id).stream(), toFindings(criticalChecks, id))
+                .map(id -> Stream.concat(
+                                vitals().findings(id).stream(),
+                                criticalChecks.stream()
+                                        .filter(check -> check.id().equals(Check.OPEN_FILES.id()))
+                                        .map(check -> Finding.of(Symptom.OPEN_FILES, id)))
                         .toList())
                 .orElse(List.of());
         return findings;
-    }
-
-    /** Converts the critical checks that concern the other hosts, which have a symptom of the same name. */
-    public static Stream<Finding> toFindings(List<CheckView> checks, MemberId member) {
-        return checks.stream()
-                .filter(check -> check.state() == CheckState.CRITICAL)
-                .flatMap(check -> WireEnum.find(Symptom.values(), check.id()).stream())
-                .map(symptom -> Finding.of(symptom, member));
     }
 
     private boolean isServing(MemberId id) {

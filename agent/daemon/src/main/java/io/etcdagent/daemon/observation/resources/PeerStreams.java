@@ -9,6 +9,7 @@ import io.etcdagent.daemon.observation.cluster.ClusterView;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 
 /**
  * Tells whether an etcd that has just started has reached its peers by itself. That it serves does not show this: the
@@ -22,8 +23,10 @@ public interface PeerStreams {
     /**
      * The implementation that looks at etcd's sockets, which show a success at once, and then at its metrics. Only
      * those can show a failure, because the sockets are not visible in a container's network or behind a working proxy.
+     *
+     * @param inactivePeers reads from etcd's metrics which peers it cannot reach
      */
-    record Measured(TcpStatistics tcp, NodeMonitor node, Time time) implements PeerStreams {
+    record Measured(TcpStatistics tcp, Supplier<List<MemberId>> inactivePeers, Time time) implements PeerStreams {
 
         /** How long to wait for the streams. etcd first reports on its probes after 5 s (probing_status.go). */
         private static final Duration TIMEOUT = Duration.ofSeconds(7);
@@ -39,7 +42,7 @@ public interface PeerStreams {
                     .poll(time.after(TIMEOUT), () -> findWithoutStreams(view), List::isEmpty);
             return unseen.isEmpty()
                     ? unseen
-                    : node.readInactivePeers().stream().filter(unseen::contains).toList();
+                    : inactivePeers.get().stream().filter(unseen::contains).toList();
         }
 
         private List<MemberId> findWithoutStreams(ClusterView view) {

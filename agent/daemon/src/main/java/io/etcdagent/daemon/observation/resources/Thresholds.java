@@ -3,6 +3,7 @@ package io.etcdagent.daemon.observation.resources;
 import static java.util.Comparator.comparing;
 import static java.util.Comparator.comparingDouble;
 
+import io.etcdagent.daemon.decision.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.Quota;
@@ -18,7 +19,6 @@ import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.spelling.Spelling.Supervisor;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Shell;
-import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
@@ -93,9 +93,6 @@ public record Thresholds(
     private static final int DEFAULT_CLIENT_PORT = 2379;
 
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
-
-    /** The step for a lack of space. The health report replaces it if it already knows what the database needs. */
-    public static final Step SHOW_SPACE = Step.here("To see what takes the space", Show.PREFIXES);
 
     /** Thrown when a check cannot be evaluated. The message states the reason. */
     private static final class NoResultException extends Exception {
@@ -216,7 +213,7 @@ public record Thresholds(
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
                         + ")." + describeEstimate(timeLeft),
                 usedPercent,
-                SHOW_SPACE);
+                Steps.SHOW_SPACE);
     }
 
     private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
@@ -284,7 +281,7 @@ public record Thresholds(
                         + FileSize.format(status.dbSize() - status.dbSizeInUse()) + " of "
                         + FileSize.format(status.dbSize())
                         + " is unused (threshold " + formatPercent(threshold(Check.FRAGMENTATION)) + ").",
-                SHOW_SPACE);
+                Steps.SHOW_SPACE);
     }
 
     private static double fragmentationPercent(MemberStatus status) {

@@ -1,8 +1,10 @@
 package io.etcdagent.daemon.operation.catalog;
 
 import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationRun;
@@ -22,6 +24,7 @@ import io.etcdagent.daemon.operation.replace.RebuildReleaseOperation;
 import io.etcdagent.daemon.operation.replace.RebuildStopOperation;
 import io.etcdagent.daemon.operation.replace.RecoverOperation;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
+import io.etcdagent.daemon.operation.replace.RestoreServices;
 import io.etcdagent.daemon.operation.restart.RebootStopOperation;
 import io.etcdagent.daemon.operation.restart.RestartOperation;
 import io.etcdagent.daemon.operation.restart.StartOperation;
@@ -32,7 +35,13 @@ import java.util.Optional;
 import java.util.function.Function;
 
 /** The specification of each kind of operation. */
-public record OperationCatalog(OperationServices services, ReplacementServices replacement, StorageLimits storage) {
+public record OperationCatalog(
+        OperationServices services,
+        UpgradeCheck upgradeCheck,
+        RebootCheck rebootCheck,
+        ReplacementServices replacement,
+        RestoreServices restore,
+        StorageLimits storage) {
 
     /** The placeholder cluster ID for a node whose agent has never connected to a cluster. */
     private static final ClusterId NO_CLUSTER = new ClusterId(0);
@@ -41,9 +50,9 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
         return switch (kind) {
             case RESTART -> onMember(run -> new RestartOperation(run, services));
             case STOP, STOP_FOR_COMMAND -> onMember(run -> new StopOperation(run, services));
-            case STOP_FOR_UPGRADE -> onMember(run -> new UpgradeStopOperation(run, services));
-            case STOP_FOR_REBOOT -> onMember(run -> new RebootStopOperation(run, services));
-            case START -> onMember(run -> new StartOperation(run, services, replacement.participant()));
+            case STOP_FOR_UPGRADE -> onMember(run -> new UpgradeStopOperation(run, services, upgradeCheck));
+            case STOP_FOR_REBOOT -> onMember(run -> new RebootStopOperation(run, services, rebootCheck));
+            case START -> onMember(run -> new StartOperation(run, services, replacement.participant(), upgradeCheck));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
             case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));
             case CLEAR_ALARM -> onMember(run -> new ClearAlarmOperation(run, services, storage));
@@ -56,12 +65,11 @@ public record OperationCatalog(OperationServices services, ReplacementServices r
                 new OperationSpec(
                         services.localEtcd()::configuredNode, run -> new RecoverOperation(run, services, replacement));
             case JOIN -> new OperationSpec(this::joiningNode, run -> new JoinOperation(run, services, replacement));
-            case REBUILD, RESTORE, PREPARE_REBUILD ->
-                inRebuild(run -> new RebuildOperation(run, services, replacement));
-            case CHECK_JOIN -> inRebuild(run -> new FutureJoinCheck(run, services, replacement));
+            case REBUILD, RESTORE, PREPARE_REBUILD -> inRebuild(run -> new RebuildOperation(run, services, restore));
+            case CHECK_JOIN -> inRebuild(run -> new FutureJoinCheck(run, services, restore));
             case STOP_FOR_REBUILD ->
                 inRebuild(run -> new RebuildStopOperation(run, services, replacement.participant()));
-            case RELEASE -> inRebuild(run -> new RebuildReleaseOperation(run, services, replacement));
+            case RELEASE -> inRebuild(run -> new RebuildReleaseOperation(run, services, restore));
         };
     }
 

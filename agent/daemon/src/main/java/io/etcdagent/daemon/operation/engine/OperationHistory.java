@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.decision.report.IncidentHistory;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
@@ -40,7 +39,7 @@ import org.slf4j.LoggerFactory;
  * list operations and to recognize retries after an agent restart. Crash recovery relies on the {@code OperationStore}.
  *
  * <p>Events are written by a separate thread, so that a slow disk delays neither the operation nor its subscribers.
- * Write failures are only logged. The same thread saves the {@link IncidentHistory}.
+ * Write failures are only logged. The same thread saves the {@link IncidentLog}.
  */
 public final class OperationHistory implements AutoCloseable {
 
@@ -65,7 +64,7 @@ public final class OperationHistory implements AutoCloseable {
     }
 
     private final Path directory;
-    private final Optional<IncidentHistory> incidents;
+    private final Optional<IncidentLog> incidents;
     private final Time time;
 
     /** The latest pending write or delete for each operation ID. */
@@ -77,7 +76,7 @@ public final class OperationHistory implements AutoCloseable {
     private volatile boolean lastWriteFailed;
 
     /** Creates a history in the given absolute directory, which is created when the first operation is saved. */
-    public OperationHistory(Path directory, Optional<IncidentHistory> incidents, Time time) {
+    public OperationHistory(Path directory, Optional<IncidentLog> incidents, Time time) {
         this.incidents = incidents;
         this.directory = directory;
         this.time = time;

@@ -16,7 +16,6 @@ import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.resources.Thresholds;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -464,7 +463,7 @@ public final class ClearAlarmOperation extends Operation {
                             label + " still uses " + FileSize.format(sizeAfter) + " of " + limit.describe()
                                     + " after defragmentation.",
                             defragmentedCount)
-                    .withNext(spell(Thresholds.SHOW_SPACE));
+                    .withNext(spell(Steps.SHOW_SPACE));
             List<Step> steps = new SpacePlanner(collect().cluster(), quota)
                     .makeRoom(
                             localEtcd.etcdctlForAnyVoter(), localEtcd.spelling().supervisor());

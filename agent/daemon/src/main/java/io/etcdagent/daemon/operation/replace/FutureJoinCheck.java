@@ -21,11 +21,11 @@ import java.util.Objects;
  */
 public final class FutureJoinCheck extends Operation {
 
-    private final ReplacementServices replacement;
+    private final RestoreServices restore;
 
-    public FutureJoinCheck(OperationRun run, OperationServices services, ReplacementServices replacement) {
+    public FutureJoinCheck(OperationRun run, OperationServices services, RestoreServices restore) {
         super(run, services);
-        this.replacement = replacement;
+        this.restore = restore;
     }
 
     @Override
@@ -39,19 +39,17 @@ public final class FutureJoinCheck extends Operation {
         HostState host = new HostState(
                 observer.observe(),
                 localEtcd.configuredMember().orElseThrow(),
-                replacement.stagingEtcd().check(),
+                restore.replacement().stagingEtcd().check(),
                 DataContents.UNKNOWN,
                 localEtcd.spelling());
         // The new members have the addresses and the certificates of the old ones.
-        List<String> peerErrors =
-                replacement.peerCheck().checkOutbound(host.observation().cluster(), host.isEtcdDown());
+        List<String> peerErrors = restore.replacement()
+                .peerCheck()
+                .checkOutbound(host.observation().cluster(), host.isEtcdDown());
         List<GateView> gates = new ArrayList<>(JoinGates.checkInAdvance(
-                host, peerErrors, replacement.memberData().check(contents.bytes())));
+                host, peerErrors, restore.replacement().memberData().check(contents.bytes())));
         gates.addAll(RestoreGates.checkFit(
-                contents,
-                new RebuildCheck(services, replacement).describeHost(),
-                /* joins= */ true,
-                stage.overrides()));
+                contents, new RebuildCheck(services, restore).describeHost(), /* joins= */ true, stage.overrides()));
         return gates;
     }
 }

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation.replace;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.decision.assessment.DataSource;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
 import io.etcdagent.daemon.decision.assessment.StoredMembers;
-import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.decision.gates.RebuildGates.Lag;
 import io.etcdagent.daemon.decision.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.decision.gates.RebuildGates.Peer;
@@ -103,19 +103,19 @@ public final class RebuildCheck {
     private final OtherClusterDetector otherClusters;
     private final Function<ClusterId, HighWaterMark> highWaterLookup;
     private final String probeKey;
-    private final ReplacementServices replacement;
+    private final RestoreServices restore;
     private final OperationStore store;
     private Optional<DataSource> stagedBackup = Optional.empty();
 
-    RebuildCheck(OperationServices services, ReplacementServices replacement) {
+    RebuildCheck(OperationServices services, RestoreServices restore) {
         this.localEtcd = services.localEtcd();
         this.observer = services.observer();
         this.connections = services.connections();
-        this.restoredData = replacement.restoredData();
-        this.otherClusters = replacement.otherClusters();
-        this.highWaterLookup = replacement.rollbacks()::highWaterMark;
+        this.restoredData = restore.restoredData();
+        this.otherClusters = restore.replacement().otherClusters();
+        this.highWaterLookup = restore.replacement().rollbacks()::highWaterMark;
         this.probeKey = services.keys().spaceCheck();
-        this.replacement = replacement;
+        this.restore = restore;
         this.store = services.coordination().store();
     }
 
@@ -196,11 +196,11 @@ public final class RebuildCheck {
 
     /** Returns what this host brings to a new cluster. Runs etcd for its version. */
     RestoreGates.HostProfile describeHost() {
-        StagingEtcd etcd = replacement.stagingEtcd();
+        StagingEtcd etcd = restore.replacement().stagingEtcd();
         return new RestoreGates.HostProfile(
                 etcd.version(),
                 etcd.unitQuota(),
-                replacement.credentials().user().map(this::describeUser));
+                restore.replacement().credentials().user().map(this::describeUser));
     }
 
     private RestoreGates.AgentUser describeUser(String name) {
@@ -210,7 +210,7 @@ public final class RebuildCheck {
                 .filter(user -> user.name().equals(digest))
                 .findFirst();
         return new RestoreGates.AgentUser(
-                name, digest, replacement.credentials().login().isPresent(), present);
+                name, digest, restore.replacement().credentials().login().isPresent(), present);
     }
 
     /** Describes the backup or the member's data, or returns empty if it is unreadable, which the gates report. */
@@ -233,7 +233,9 @@ public final class RebuildCheck {
         Optional<RebuildRecord> record = Optional.empty();
         if (cluster.localMember().filter(cluster.servingVoters()::contains).isPresent()) {
             record = restoredData.findInstalledRecord();
-            record = record.isPresent() ? record : replacement.inspector().readRecord(cluster);
+            record = record.isPresent()
+                    ? record
+                    : restore.replacement().inspector().readRecord(cluster);
         }
         Optional<RebuildSource> latest = restoredData.findLatestBackup();
         SourceDetails details = new SourceDetails(
@@ -245,7 +247,7 @@ public final class RebuildCheck {
                 latest.flatMap(RebuildSource::backup).orElse(null),
                 latest.map(RebuildSource::revision).orElse(0L),
                 context.source().error().isEmpty() && restoredData.canBumpRevision(),
-                replacement.participant().awaitedRebuild().orElse(null),
+                restore.replacement().participant().awaitedRebuild().orElse(null),
                 store.mayHaveCommittedRebuild(),
                 context.source().digest().orElse(null),
                 record.map(RebuildRecord::backupDigest).orElse(null));

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation.replace;
 
+import io.etcdagent.daemon.decision.assessment.DataSource;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
 import io.etcdagent.daemon.decision.gates.RebuildGates;
-import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.decision.gates.RecoverGates;
 import io.etcdagent.daemon.decision.gates.RestoreGates;
 import io.etcdagent.daemon.decision.steps.Steps;
@@ -89,7 +89,7 @@ public final class RebuildOperation extends ResumableOperation {
     private final RebuildCheck check;
     private final RestoredData restoredData;
     private final OtherClusterDetector otherClusters;
-    private final ReplacementServices replacement;
+    private final RestoreServices restore;
 
     /**
      * The name of the backup or the path of the uploaded copy, or empty to use the local member's data. A resumed rebuild
@@ -103,14 +103,13 @@ public final class RebuildOperation extends ResumableOperation {
     /** The members of the new cluster, once it is serving. */
     private List<Member> newMembers = List.of();
 
-    public RebuildOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
+    public RebuildOperation(OperationRun run, OperationServices services, RestoreServices restore) {
         super(run, services);
-        this.check = new RebuildCheck(services, replacement);
-        this.restoredData = replacement.restoredData();
-        this.otherClusters = replacement.otherClusters();
-        this.replacement = replacement;
-        this.backup = replacement
-                .uploads()
+        this.check = new RebuildCheck(services, restore);
+        this.restoredData = restore.restoredData();
+        this.otherClusters = restore.replacement().otherClusters();
+        this.restore = restore;
+        this.backup = restore.uploads()
                 .locate(run.request())
                 .map(Path::toString)
                 .or(() -> Optional.ofNullable(run.request().backup()));
@@ -119,7 +118,7 @@ public final class RebuildOperation extends ResumableOperation {
     @Override
     public OperationResult run() throws InterruptedException {
         boolean resumed = run.checkpoint().isCommittedMembershipChange();
-        Uploads.Hold copy = replacement.uploads().hold(run.request());
+        Uploads.Hold copy = restore.uploads().hold(run.request());
         try {
             if (run.request().kind() == OperationKind.PREPARE_REBUILD) {
                 return prepareForCommit();
@@ -187,7 +186,7 @@ public final class RebuildOperation extends ResumableOperation {
             }
             run.events().setSource(check.describeSource(evidence.context(), Optional.of(requireFit())));
             run.commit();
-            replacement
+            restore.replacement()
                     .participant()
                     .setPrepared(new RebuildParticipant.Preparation(
                             backup, evidence.context().source(), stagedCluster));
@@ -203,9 +202,9 @@ public final class RebuildOperation extends ResumableOperation {
             throws OperationAbortedException, IOException, InterruptedException {
         restore(evidence);
         GateView canRunEtcd =
-                RecoverGates.checkEtcdBinary(replacement.stagingEtcd().check());
+                RecoverGates.checkEtcdBinary(restore.replacement().stagingEtcd().check());
         if (canRunEtcd.passed()) {
-            new RestoreTrial(run, replacement).run();
+            new RestoreTrial(run, restore).run();
         } else if (isServing(evidence)) {
             throw OperationAbortedException.refused(List.of(canRunEtcd));
         } else {
@@ -284,7 +283,7 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     private void takePreparation() throws OperationAbortedException {
-        RebuildParticipant.Preparation preparation = replacement
+        RebuildParticipant.Preparation preparation = restore.replacement()
                 .participant()
                 .takePreparation()
                 .filter(taken -> taken.backup().equals(backup))
@@ -636,7 +635,8 @@ public final class RebuildOperation extends ResumableOperation {
         try {
             events.setSource(check.describeSource(
                     evidence.context(),
-                    check.readContents(backup, replacement.stagingEtcd().version())));
+                    check.readContents(
+                            backup, restore.replacement().stagingEtcd().version())));
         } catch (EtcdException | IOException e) {
             // Without it, a client does not take this cluster for one that has yet to be rebuilt.
             events.reportProgress("cannot describe the data: " + e.getMessage());

@@ -26,11 +26,11 @@ import java.util.Optional;
  */
 public final class RebuildReleaseOperation extends Operation {
 
-    private final ReplacementServices replacement;
+    private final RestoreServices restore;
 
-    public RebuildReleaseOperation(OperationRun run, OperationServices services, ReplacementServices replacement) {
+    public RebuildReleaseOperation(OperationRun run, OperationServices services, RestoreServices restore) {
         super(run, services);
-        this.replacement = replacement;
+        this.restore = restore;
     }
 
     @Override
@@ -44,13 +44,13 @@ public final class RebuildReleaseOperation extends Operation {
                                 GateId.NOT_REBUILT, "The rebuild on this host is past its point of no return.")));
             }
             endRestartLoop();
-            replacement.participant().release();
+            restore.replacement().participant().release();
             Optional<OperationCheckpoint> stored = store.read();
             if (stored.flatMap(OperationCheckpoint::findUnfinished)
                     .filter(OperationCheckpoint::isCommittedMembershipChange)
                     .isEmpty()) {
                 // An agent that has restarted since the preparation no longer knows that the staged data is of that.
-                replacement.restoredData().deleteStaged();
+                restore.restoredData().deleteStaged();
             }
             if (OperationField.START_ETCD.isSetIn(run.request())) {
                 lifecycle.starter().startOrFail();
@@ -71,7 +71,7 @@ public final class RebuildReleaseOperation extends Operation {
      * inhibitor, systemd's next attempt would succeed, and a majority of such hosts would form an empty cluster.
      */
     private void endRestartLoop() throws IOException, UnitException, InterruptedException {
-        if (replacement.participant().holdsBackEmptyMember()) {
+        if (restore.replacement().participant().holdsBackEmptyMember()) {
             UnitState unit = localEtcd.unit().state();
             // An etcd that still runs on deleted files may have the only copy of its data.
             if (!unit.isDown()
@@ -82,8 +82,7 @@ public final class RebuildReleaseOperation extends Operation {
     }
 
     private boolean hasNewCluster() throws IOException {
-        return replacement
-                .restoredData()
+        return restore.restoredData()
                 .findInstalledRecord()
                 .filter(record -> !record.clusterId().equals(run.request().cluster()))
                 .isPresent();

@@ -22,8 +22,7 @@ import java.util.function.Supplier;
 public record ReplacementServices(
         MemberData memberData,
         StagingEtcd stagingEtcd,
-        RestoredData restoredData,
-        Uploads uploads,
+
         RebuildParticipant participant,
         Credentials credentials,
         DataInspector inspector,

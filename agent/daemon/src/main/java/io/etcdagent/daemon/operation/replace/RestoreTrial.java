@@ -18,10 +18,10 @@ final class RestoreTrial {
     private final RestoredData restoredData;
     private final StagingEtcd stagingEtcd;
 
-    RestoreTrial(OperationRun run, ReplacementServices replacement) {
+    RestoreTrial(OperationRun run, RestoreServices restore) {
         this.run = run;
-        this.restoredData = replacement.restoredData();
-        this.stagingEtcd = replacement.stagingEtcd();
+        this.restoredData = restore.restoredData();
+        this.stagingEtcd = restore.replacement().stagingEtcd();
     }
 
     /**

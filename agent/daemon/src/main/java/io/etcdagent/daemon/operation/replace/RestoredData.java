@@ -2,10 +2,10 @@ package io.etcdagent.daemon.operation.replace;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.decision.assessment.DataSource;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.RebuildRecord;
 import io.etcdagent.daemon.decision.assessment.RebuildSource;
-import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.ClusterId;

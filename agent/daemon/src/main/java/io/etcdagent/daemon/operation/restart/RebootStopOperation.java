@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.restart;
 
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
+import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
@@ -25,8 +26,11 @@ public final class RebootStopOperation extends StopOperation {
 
     private static final Logger log = LoggerFactory.getLogger(RebootStopOperation.class);
 
-    public RebootStopOperation(OperationRun run, OperationServices services) {
+    private final RebootCheck rebootCheck;
+
+    public RebootStopOperation(OperationRun run, OperationServices services, RebootCheck rebootCheck) {
         super(run, services);
+        this.rebootCheck = rebootCheck;
     }
 
     @Override
@@ -51,7 +55,7 @@ public final class RebootStopOperation extends StopOperation {
             return Optional.empty();
         }
         try {
-            return services.rebootCheck().isRequired()
+            return rebootCheck.isRequired()
                     ? Optional.empty()
                     : Optional.of(OperationResult.skipped(Notice.of(run.node().memberName() + " requires no reboot.")));
         } catch (UnitException e) {

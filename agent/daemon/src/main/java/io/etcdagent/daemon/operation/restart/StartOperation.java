@@ -2,8 +2,9 @@ package io.etcdagent.daemon.operation.restart;
 
 import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.decision.gates.PreflightGate;
-import io.etcdagent.daemon.decision.gates.RestoreGates;
+import io.etcdagent.daemon.decision.gates.StartGates;
 import io.etcdagent.daemon.decision.preflight.StartSafety.Examination;
+import io.etcdagent.daemon.decision.preflight.UpgradeCheck;
 import io.etcdagent.daemon.etcd.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.host.files.FileErrors;
@@ -46,10 +47,13 @@ public final class StartOperation extends Operation {
     private static final Logger log = LoggerFactory.getLogger(StartOperation.class);
 
     private final RebuildParticipant participant;
+    private final UpgradeCheck upgradeCheck;
 
-    public StartOperation(OperationRun run, OperationServices services, RebuildParticipant participant) {
+    public StartOperation(
+            OperationRun run, OperationServices services, RebuildParticipant participant, UpgradeCheck upgradeCheck) {
         super(run, services);
         this.participant = participant;
+        this.upgradeCheck = upgradeCheck;
     }
 
     @Override
@@ -129,8 +133,8 @@ public final class StartOperation extends Operation {
                                 .withNext(NextStep.findCause())
                         : Notice.of(name + " is healthy, but runs etcd " + version.get() + ", not " + target + ".")
                                 .withDetail("The command has succeeded without installing that version.")
-                                .withDetails(services.upgradeCheck().describeProgram().stream()
-                                        .toList()));
+                                .withDetails(
+                                        upgradeCheck.describeProgram().stream().toList()));
     }
 
     @Override
@@ -144,7 +148,7 @@ public final class StartOperation extends Operation {
             // The preflight can take a minute, so the cluster is observed again.
             participant
                     .awaitedRebuild()
-                    .ifPresent(source -> gates.add(RestoreGates.notRebuilt(
+                    .ifPresent(source -> gates.add(StartGates.notRebuilt(
                             source,
                             observer.observeCluster(),
                             GateStage.withoutLock(run).overrides(),

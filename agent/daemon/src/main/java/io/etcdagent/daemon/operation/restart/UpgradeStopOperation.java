@@ -42,9 +42,9 @@ public final class UpgradeStopOperation extends StopOperation {
     private final UpgradeCheck check;
     private final EtcdVersion target;
 
-    public UpgradeStopOperation(OperationRun run, OperationServices services) {
+    public UpgradeStopOperation(OperationRun run, OperationServices services, UpgradeCheck check) {
         super(run, services);
-        this.check = services.upgradeCheck();
+        this.check = check;
         this.target = EtcdVersion.parse(Objects.requireNonNull(run.request().targetVersion()))
                 .orElseThrow();
     }

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.decision.assessment.Assessment.Membership;
 import io.etcdagent.daemon.decision.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.decision.assessment.Assessment.Remedy;
 import io.etcdagent.daemon.decision.assessment.DataContents;
+import io.etcdagent.daemon.decision.assessment.DataSource;
 import io.etcdagent.daemon.decision.assessment.FirstStart;
 import io.etcdagent.daemon.decision.assessment.LocalData;
 import io.etcdagent.daemon.decision.assessment.PeerSettings;
@@ -632,7 +633,7 @@ public final class RepairPlannerTest {
                                 .map(MemberList::quorum)
                                 .orElse(1),
                         new RebuildGates.LocalState(world.process() == ProcessState.RUNNING, OptionalLong.of(9)),
-                        new RebuildGates.DataSource(
+                        new DataSource(
                                 "db", 9, 9, List.of(), Optional.empty(), SourceCondition.INTACT, Optional.empty()),
                         new RebuildGates.Lag(OptionalLong.of(9), 9),
                         new RebuildGates.WalState.Backlog(0),

@@ -8,7 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.gates.RebuildGates.DataSource;
+import io.etcdagent.daemon.decision.assessment.DataSource;
 import io.etcdagent.daemon.decision.gates.RebuildGates.Lag;
 import io.etcdagent.daemon.decision.gates.RebuildGates.LocalState;
 import io.etcdagent.daemon.decision.gates.RebuildGates.Peer;

@@ -43,6 +43,7 @@ import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.replace.MemberData;
 import io.etcdagent.daemon.operation.replace.PeerCheck;
 import io.etcdagent.daemon.operation.replace.ReplacementServices;
+import io.etcdagent.daemon.operation.replace.RestoreServices;
 import io.etcdagent.daemon.operation.replace.RestoredData;
 import io.etcdagent.daemon.operation.replace.Uploads;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
@@ -149,22 +150,7 @@ public final class TestEngine {
         EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
         GateCheck gates = new GateCheck(localEtcd, observer, ADVISOR, coordination);
         return new OperationServices(
-                localEtcd,
-                observer,
-                ADVISOR,
-                connections,
-                client,
-                EngineFixture.KEYS,
-                coordination,
-                lifecycle,
-                gates,
-                new UpgradeCheck(
-                        () -> {
-                            throw new UnitException("There is no unit file");
-                        },
-                        Optional::empty,
-                        time),
-                () -> false);
+                localEtcd, observer, ADVISOR, connections, client, EngineFixture.KEYS, coordination, lifecycle, gates);
     }
 
     public OperationCatalog newCatalog() {
@@ -192,22 +178,29 @@ public final class TestEngine {
                 keys.highWaterMarks(),
                 localEtcd.host(),
                 time);
+        ReplacementServices replacement = new ReplacementServices(
+                memberData,
+                FakeStagingEtcd.UNAVAILABLE,
+                new RebuildParticipant(Optional.empty()),
+                new Credentials(Optional.empty(), Optional.empty(), keys.prefix()),
+                new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),
+                new PeerCheck(Optional::empty, new Network(), time),
+                cluster -> localEtcd.runPreflight(),
+                otherClusters,
+                rollbacks,
+                Optional::empty,
+                cluster -> coordination.record());
         return new OperationCatalog(
                 services(),
-                new ReplacementServices(
-                        memberData,
-                        FakeStagingEtcd.UNAVAILABLE,
-                        restoredData,
-                        new Uploads(Path.of("/nonexistent"), time),
-                        new RebuildParticipant(Optional.empty()),
-                        new Credentials(Optional.empty(), Optional.empty(), keys.prefix()),
-                        new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),
-                        new PeerCheck(Optional::empty, new Network(), time),
-                        cluster -> localEtcd.runPreflight(),
-                        otherClusters,
-                        rollbacks,
+                new UpgradeCheck(
+                        () -> {
+                            throw new UnitException("There is no unit file");
+                        },
                         Optional::empty,
-                        cluster -> coordination.record()),
+                        time),
+                () -> false,
+                replacement,
+                new RestoreServices(replacement, restoredData, new Uploads(Path.of("/nonexistent"), time)),
                 storage);
     }
 
