@@ -27,7 +27,7 @@ import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /** Canned {@link FakeAgent} responses for states that are hard to reproduce with a real agent. */
-final class ResponseFixtures {
+public final class ResponseFixtures {
 
     static final Instant NOW = Instant.parse("2026-11-23T03:01:05Z");
     static final String STARTED_AT = "2026-11-23T03:00:00Z";
@@ -46,7 +46,7 @@ final class ResponseFixtures {
             409, Problem.of("/problems/refused-by-gate", "Refused", 409, "Refused.", List.of(FAILED_GATE)));
 
     static final ClusterHealth HEALTHY_CLUSTER = new ClusterHealth("cdf8", Verdict.HEALTHY, List.of(), null);
-    static final NodeHealth HEALTHY_NODE = node(
+    public static final NodeHealth HEALTHY_NODE = node(
             Verdict.HEALTHY,
             List.of(),
             new UnitView("etcd.service", "systemd", "active", "running", "0f3a", STARTED_AT, 4711, "success"),

@@ -32,7 +32,7 @@ import java.util.Optional;
 public final class FaultInjectingAgent {
 
     /** Runs the agent in a separate process, which a test can kill. */
-    static final AgentProgram PROGRAM = new AgentProgram(FaultInjectingAgent.class.getName(), Map.of());
+    public static final AgentProgram PROGRAM = new AgentProgram(FaultInjectingAgent.class.getName(), Map.of());
 
     private FaultInjectingAgent() {}
 
@@ -42,7 +42,7 @@ public final class FaultInjectingAgent {
     }
 
     /** Stops an agent and starts it again as {@link #PROGRAM}. */
-    static void restartAsProcess(TestAgent agent) {
+    public static void restartAsProcess(TestAgent agent) {
         agent.terminate();
         agent.start(PROGRAM);
         agent.awaitReady();

@@ -15,11 +15,11 @@ import java.util.List;
 import java.util.Objects;
 
 /** The complete response to a key query. */
-record KeyListing(InspectHeader header, List<KeyView> keys) {
+public record KeyListing(InspectHeader header, List<KeyView> keys) {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    static KeyListing fetch(TestAgent agent, DataQuery query) throws AgentException {
+    public static KeyListing fetch(TestAgent agent, DataQuery query) throws AgentException {
         List<KeyView> keys = new ArrayList<>();
         try (DataStream data = agent.client().keys(query, TIMEOUT)) {
             for (InspectLine line = data.next(); line.trailer() == null; line = data.next()) {
@@ -30,7 +30,7 @@ record KeyListing(InspectHeader header, List<KeyView> keys) {
     }
 
     /** Returns a query for all keys under a prefix, with untruncated values. */
-    static DataQuery prefixQuery(String prefix) {
+    public static DataQuery prefixQuery(String prefix) {
         return DataQuery.all().prefix(prefix.getBytes(UTF_8)).valueBytes(Integer.MAX_VALUE);
     }
 }

@@ -138,7 +138,7 @@ public final class SpacePlanner {
     }
 
     /** Returns the steps for NOSPACE while it is unknown what the pages in use hold. */
-    List<Step> planFromAlarm() {
+    public List<Step> planFromAlarm() {
         return hasLittleInUse()
                 ? List.of(Steps.CLEAR_ALARM)
                 : List.of(

@@ -22,11 +22,11 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
      */
     private static final List<GateId> PRIORITY = List.of(GateId.CLUSTER_REACHABLE, GateId.NO_OTHER_DISRUPTION);
 
-    static <C> Gate<C> hard(GateId id, Function<C, GateResult> evaluator) {
+    public static <C> Gate<C> hard(GateId id, Function<C, GateResult> evaluator) {
         return new Gate<>(id, true, evaluator);
     }
 
-    static <C> Gate<C> soft(GateId id, Function<C, GateResult> evaluator) {
+    public static <C> Gate<C> soft(GateId id, Function<C, GateResult> evaluator) {
         return new Gate<>(id, false, evaluator);
     }
 
@@ -38,7 +38,7 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
     }
 
     /** Clears each result's cause unless the gate named as the cause also failed. */
-    static List<GateView> pruneCauses(List<GateView> results) {
+    public static List<GateView> pruneCauses(List<GateView> results) {
         return results.stream()
                 .map(gate -> results.stream().anyMatch(gate::isCausedBy) ? gate : gate.withoutCause())
                 .toList();

@@ -11,33 +11,33 @@ import java.util.function.Function;
 import java.util.stream.Collectors;
 
 /** Next steps and formatting shared by the gates. Clients print identical steps only once. */
-final class GateMessages {
+public final class GateMessages {
 
     static final NextStep CHECK_HEALTH = NextStep.here("To check the members", Show.CAUSE);
-    static final NextStep CHECK_CONFIG = NextStep.here("To check the configuration", ControlAgent.CHECK_CONFIG);
-    static final NextStep SHOW_ALARMS = NextStep.here("To inspect the alarms", Show.ALARMS);
+    public static final NextStep CHECK_CONFIG = NextStep.here("To check the configuration", ControlAgent.CHECK_CONFIG);
+    public static final NextStep SHOW_ALARMS = NextStep.here("To inspect the alarms", Show.ALARMS);
     static final NextStep SHOW_LOCK = NextStep.here("To inspect the restart lock", Show.LOCK);
 
-    static final NextStep AWAIT_ELECTION = NextStep.here("Wait for the election. Then", Show.MEMBERS);
+    public static final NextStep AWAIT_ELECTION = NextStep.here("Wait for the election. Then", Show.MEMBERS);
     static final NextStep AWAIT_CATCH_UP = NextStep.here("To follow the progress", Show.MEMBERS);
 
     private GateMessages() {}
 
     /** Returns the step that asks the members' own agents for the cause. */
-    static NextStep askHosts(List<Member> members) {
+    public static NextStep askHosts(List<Member> members) {
         return NextStep.at(Place.named(members.stream().map(Member::hostName).toList()), "", Show.CAUSE);
     }
 
-    static String labels(List<Member> members) {
+    public static String labels(List<Member> members) {
         return join(members, Member::label);
     }
 
-    static <T> String join(Collection<T> items, Function<T, String> formatter) {
+    public static <T> String join(Collection<T> items, Function<T, String> formatter) {
         return items.stream().map(formatter).collect(Collectors.joining(", "));
     }
 
     /** Joins sentences that have no final period. */
-    static String joinSentences(List<String> sentences) {
+    public static String joinSentences(List<String> sentences) {
         return String.join(". ", sentences) + ".";
     }
 }

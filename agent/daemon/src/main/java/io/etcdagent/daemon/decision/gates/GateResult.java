@@ -9,7 +9,7 @@ import java.util.Set;
 import org.jspecify.annotations.Nullable;
 
 /** The result of evaluating a gate, before overrides are applied. See {@link GateView} for the components. */
-record GateResult(
+public record GateResult(
         boolean passed,
         String evidence,
         @Nullable String remedy,
@@ -18,44 +18,44 @@ record GateResult(
         @Nullable GateId cause,
         boolean skipped) {
 
-    static GateResult pass(String evidence) {
+    public static GateResult pass(String evidence) {
         return new GateResult(true, evidence, null, List.of(), null, null, false);
     }
 
     /** Returns the result of a check that was not made, and does not block. */
-    static GateResult skip(String evidence) {
+    public static GateResult skip(String evidence) {
         return new GateResult(true, evidence, null, List.of(), null, null, true);
     }
 
-    static GateResult fail(String evidence, NextStep... nextSteps) {
+    public static GateResult fail(String evidence, NextStep... nextSteps) {
         return new GateResult(false, evidence, null, List.of(nextSteps), null, null, false);
     }
 
-    static GateResult fail(String evidence, String remedy, NextStep... nextSteps) {
+    public static GateResult fail(String evidence, String remedy, NextStep... nextSteps) {
         return new GateResult(false, evidence, remedy, List.of(nextSteps), null, null, false);
     }
 
-    GateResult withRetry(RetryOption option) {
+    public GateResult withRetry(RetryOption option) {
         return new GateResult(passed, evidence, remedy, nextSteps, option, cause, skipped);
     }
 
     /** Attributes this failure to another gate. The attribution is dropped if that gate passes. */
-    GateResult withCause(GateId gate) {
+    public GateResult withCause(GateId gate) {
         return new GateResult(passed, evidence, remedy, nextSteps, retry, gate, skipped);
     }
 
     /** Replaces the remedy and the next steps of a failure. Returns a passing result unchanged. */
-    GateResult withAdvice(NextStep... steps) {
+    public GateResult withAdvice(NextStep... steps) {
         return passed ? this : new GateResult(false, evidence, null, List.of(steps), retry, cause, false);
     }
 
     /** Returns the result of a hard gate. */
-    GateView toView(GateId gate) {
+    public GateView toView(GateId gate) {
         return toView(gate, true, Set.of());
     }
 
     /** Applies the operator's overrides, which have no effect on a hard gate. */
-    GateView toView(GateId gate, boolean hard, Set<GateId> overrides) {
+    public GateView toView(GateId gate, boolean hard, Set<GateId> overrides) {
         boolean overridden = !passed && !hard && overrides.contains(gate);
         return new GateView(
                         gate.wireName(),

@@ -18,49 +18,49 @@ import java.util.Optional;
  * @param memberList the member list of {@code cluster}
  * @param subject that member's entry, which need not be the local one; empty if it has been removed
  */
-record OtherMembers(MemberList memberList, Optional<Member> subject, ClusterView cluster) {
+public record OtherMembers(MemberList memberList, Optional<Member> subject, ClusterView cluster) {
 
     boolean isSubject(Member member) {
         return member.equals(subject.orElse(null));
     }
 
     /** Returns all other members, including learners. */
-    List<Member> all() {
+    public List<Member> all() {
         return memberList.members().stream()
                 .filter(member -> !isSubject(member))
                 .toList();
     }
 
-    List<Member> voters() {
+    public List<Member> voters() {
         return all().stream().filter(member -> !member.learner()).toList();
     }
 
-    List<Member> unhealthyVoters() {
+    public List<Member> unhealthyVoters() {
         return voters().stream().filter(member -> !cluster.isHealthy(member)).toList();
     }
 
     /** Returns one or more sentences for each unhealthy voter. */
-    String describeUnhealthyVoters() {
+    public String describeUnhealthyVoters() {
         return GateMessages.joinSentences(voters().stream()
                 .flatMap(member -> cluster.unhealthyReason(member).stream())
                 .toList());
     }
 
     /** Fails if the cluster has lost writes, which makes all of its members unhealthy. */
-    Optional<GateResult> checkLostWrites() {
+    public Optional<GateResult> checkLostWrites() {
         return cluster.dataLoss().cluster().map(loss -> GateResult.fail(loss));
     }
 
-    RemainingQuorum quorum() {
+    public RemainingQuorum quorum() {
         return new RemainingQuorum(cluster, voters(), memberList.quorum());
     }
 
     /** Returns whether the other voters are known to keep a quorum without the subject. */
-    boolean hasQuorum() {
+    public boolean hasQuorum() {
         return quorum().answer() == Answer.YES;
     }
 
-    String describeQuorum() {
+    public String describeQuorum() {
         return quorum().describe();
     }
 
@@ -69,7 +69,7 @@ record OtherMembers(MemberList memberList, Optional<Member> subject, ClusterView
     }
 
     /** Returns the leader reported by each responding member, or {@link MemberId#NONE} if it has no leader. */
-    Map<Member, MemberId> leaders() {
+    public Map<Member, MemberId> leaders() {
         Map<Member, MemberId> leaders = new LinkedHashMap<>();
         all().forEach(member -> status(member).ifPresent(status -> leaders.put(member, status.leader())));
         return leaders;

@@ -204,7 +204,7 @@ public final class RebuildGates {
     }
 
     /** Evaluates the no-quorum gate for the host of a member, or for one without a member, on a health check alone. */
-    static GateView previewNoQuorum(ClusterView cluster, Optional<Member> source) {
+    public static GateView previewNoQuorum(ClusterView cluster, Optional<Member> source) {
         List<Member> running = cluster.members().stream()
                 .flatMap(list -> list.voters().stream())
                 .filter(voter -> cluster.liveness(voter) == Liveness.ALIVE)

@@ -187,7 +187,7 @@ public final class RecoverGates {
                 + entry.id().hex() + " from a previous attempt. That entry would be reused or replaced.");
     }
 
-    static GateResult unknownSettings() {
+    public static GateResult unknownSettings() {
         return fail("Cannot determine the name and peer URLs of the local etcd.", CHECK_CONFIG);
     }
 

@@ -194,7 +194,7 @@ public final class RemovalGates {
      * Passes unless a NOSPACE alarm blocks the restart lock. Clearing the alarm requires all members to be healthy, so
      * a dead member must first be removed without the lock.
      */
-    static GateResult acceptsWrites(ClusterView cluster) {
+    public static GateResult acceptsWrites(ClusterView cluster) {
         if (cluster.alarms().stream().noneMatch(Alarm::isNoSpace)) {
             return pass("No NOSPACE alarm is active.");
         }

@@ -109,7 +109,7 @@ public final class StopGates {
     }
 
     /** Passes if systemd reports the unit's state. Otherwise the agent could not stop or start the unit either. */
-    static GateResult unitState(HealthObservation observation, Spelling spelling) {
+    public static GateResult unitState(HealthObservation observation, Spelling spelling) {
         NextStep checkUnit = spelling.here("To check the unit", Control.STATUS);
         if (observation.unit().isEmpty()) {
             return fail(describeUnitError(observation), checkUnit);
@@ -179,7 +179,7 @@ public final class StopGates {
      * invalidate them. The check also fails if this agent cannot parse a high-water record, because that record may
      * indicate a rollback.
      */
-    static Optional<GateResult> checkMemberList(ClusterView cluster) {
+    public static Optional<GateResult> checkMemberList(ClusterView cluster) {
         if (cluster.clusterMismatch().isPresent()) {
             return cluster.clusterMismatch().map(mismatch -> fail(mismatch.describe()));
         }
@@ -213,7 +213,7 @@ public final class StopGates {
      * Passes if the other voters are healthy, and would stay so under a new leader. The local member is not checked,
      * because it may need a restart to become healthy.
      */
-    static GateResult othersHealthy(OtherMembers others) {
+    public static GateResult othersHealthy(OtherMembers others) {
         if (!others.unhealthyVoters().isEmpty()) {
             return fail(others.describeUnhealthyVoters());
         }
@@ -277,7 +277,7 @@ public final class StopGates {
      *
      * @param toleratedKinds the kinds of alarms to ignore
      */
-    static GateResult noAlarm(ClusterView cluster, Set<Alarm.Type> toleratedKinds) {
+    public static GateResult noAlarm(ClusterView cluster, Set<Alarm.Type> toleratedKinds) {
         if (cluster.alarmsFailure().isPresent()) {
             return fail("Cannot read the alarms: " + cluster.alarmsFailure().get() + ".")
                     .withCause(GateId.CLUSTER_REACHABLE);
@@ -305,7 +305,7 @@ public final class StopGates {
     }
 
     /** Passes if a new learner can be added. etcd allows only one at a time by default. */
-    static GateResult noOtherLearner(List<Member> learners, ClusterView cluster) {
+    public static GateResult noOtherLearner(List<Member> learners, ClusterView cluster) {
         return !learners.isEmpty() && learners.stream().allMatch(cluster::isStandby)
                 ? fail(
                                 "This host must join as a learner, but by default etcd allows no other beside "
@@ -325,7 +325,7 @@ public final class StopGates {
                 .withCause(GateId.NO_OTHER_DISRUPTION);
     }
 
-    static GateResult oneLeader(OtherMembers others) {
+    public static GateResult oneLeader(OtherMembers others) {
         return others.all().isEmpty() ? pass("There is no other member.") : agreedLeader(others, GateId.OTHERS_HEALTHY);
     }
 
@@ -334,7 +334,7 @@ public final class StopGates {
      *
      * @param unreachableCause the gate that reports unreachable members
      */
-    static GateResult agreedLeader(OtherMembers others, GateId unreachableCause) {
+    public static GateResult agreedLeader(OtherMembers others, GateId unreachableCause) {
         Map<Member, MemberId> leaders = others.leaders();
         if (leaders.isEmpty()) {
             return fail("Cannot determine the leader: no other member responded.")
@@ -372,7 +372,7 @@ public final class StopGates {
      * Passes if no other voter lags by more than {@link ClusterView#MAX_LAG}. While the local member is down, a lagging voter
      * would delay all writes, as well as the reads that it serves.
      */
-    static GateResult caughtUp(OtherMembers others) {
+    public static GateResult caughtUp(OtherMembers others) {
         long commitIndex = others.cluster().maxCommitIndex();
         List<String> problems = new ArrayList<>();
         int unreachableCount = 0;
@@ -398,7 +398,7 @@ public final class StopGates {
     }
 
     /** Passes if no other member is down for maintenance. */
-    static GateResult noOtherDisruption(RecordState record) {
+    public static GateResult noOtherDisruption(RecordState record) {
         if (record instanceof RecordState.None) {
             return pass("No other member is under maintenance.");
         }
@@ -426,7 +426,7 @@ public final class StopGates {
      * Passes if this operation holds the restart lock long enough for its next step or, in a dry run, if the lock is
      * free.
      */
-    static GateResult lockAvailable(LockState lock) {
+    public static GateResult lockAvailable(LockState lock) {
         if (lock instanceof LockState.Held held) {
             String evidence =
                     "The restart lock is valid for another " + held.remaining().toMillis() + " ms (required: "

@@ -42,7 +42,7 @@ import org.slf4j.LoggerFactory;
  * Checks that etcd will find the local member's data. Without a WAL, etcd either bootstraps an empty cluster with the
  * old cluster ID, or rejoins as a voter that has lost its log. Not thread-safe.
  */
-final class DataCheck {
+public final class DataCheck {
 
     private static final Logger log = LoggerFactory.getLogger(DataCheck.class);
 
@@ -398,7 +398,7 @@ final class DataCheck {
      * version cannot increase while this member is down or runs an older version, so the value is accurate even without
      * a quorum.
      */
-    static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
+    public static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
         try {
             return MvccStore.read(databaseFile(settings), MvccStore::clusterVersion)
                     .value()

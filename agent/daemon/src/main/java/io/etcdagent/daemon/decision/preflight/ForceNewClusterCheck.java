@@ -13,9 +13,9 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 
 /** Looks for force-new-cluster in etcd's settings and, where those are unknown, in the text that produces them. */
-final class ForceNewClusterCheck {
+public final class ForceNewClusterCheck {
 
-    static final String SETTING = "force-new-cluster";
+    public static final String SETTING = "force-new-cluster";
     private static final int MAX_FILE_BYTES = 64 << 10;
 
     private static final Pattern ENABLED = Pattern.compile(
@@ -33,7 +33,7 @@ final class ForceNewClusterCheck {
 
     private ForceNewClusterCheck() {}
 
-    static List<PreflightFinding> check(NextStart nextStart) {
+    public static List<PreflightFinding> check(NextStart nextStart) {
         if (nextStart.settings().isEnabled(SETTING)) {
             return List.of(
                     proven(nextStart.settings().get(SETTING).orElseThrow().source() + " is set")

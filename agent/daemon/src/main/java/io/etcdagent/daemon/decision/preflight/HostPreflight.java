@@ -544,7 +544,7 @@ public final class HostPreflight implements Preflight {
     /**
      * Returns whether a version of etcd passes the check for version skew. If either version is unknown, it does not.
      */
-    static boolean isKnownToFitCluster(String etcdVersion, NextStart nextStart, ClusterView cluster) {
+    public static boolean isKnownToFitCluster(String etcdVersion, NextStart nextStart, ClusterView cluster) {
         EtcdVersion version = EtcdVersion.parse(etcdVersion).orElse(null);
         if (version == null) {
             return false;

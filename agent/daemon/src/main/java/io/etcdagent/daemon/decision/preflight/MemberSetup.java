@@ -81,7 +81,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         }
     }
 
-    static StateFile<MemberSetup> lastGoodFile(Path stateDirectory) {
+    public static StateFile<MemberSetup> lastGoodFile(Path stateDirectory) {
         return new StateFile<>(stateDirectory.resolve("last-good.json"), MemberSetup.class);
     }
 
@@ -90,7 +90,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
      *
      * @param settings those of the running etcd, or else of its next start
      */
-    static MemberSetup read(NextStart nextStart, EtcdSettings settings, String etcdVersion, String salt) {
+    public static MemberSetup read(NextStart nextStart, EtcdSettings settings, String etcdVersion, String salt) {
         MemberSetup setup = new MemberSetup(salt, etcdVersion, new TreeMap<>());
         Stream.concat(settings.names().stream(), nextStart.settings().names().stream())
                 .distinct()
@@ -208,13 +208,13 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     }
 
     /** Returns whether this setup has the given file as etcd's binary. */
-    boolean hasProgram(Path program) {
+    public boolean hasProgram(Path program) {
         Part part = parts.get(ConfigItem.BINARY.key());
         return part != null && part.origin().equals(program.toString());
     }
 
     /** Returns settings that consist of one printable setting, as far as its value was saved. */
-    EtcdSettings recall(String name) {
+    public EtcdSettings recall(String name) {
         Part part = parts.get(ConfigItem.setting(name).key());
         return EtcdSettings.of(
                 part == null ? Map.of() : Map.of(name, part.state().replace("\"", "")), "", Path.of("/"));
@@ -223,7 +223,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     /**
      * Returns whether a file that a later setup has replaced has since expired or been deleted. Blocks on the files.
      */
-    boolean hasObsoleteFile(MemberSetup later, Instant now) {
+    public boolean hasObsoleteFile(MemberSetup later, Instant now) {
         for (Part before : parts.values()) {
             Part after = later.parts.get(before.item());
             if (ConfigItem.parse(before.item()).namingSetting().isEmpty()
@@ -242,7 +242,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     }
 
     /** Returns this setup with the certificates and keys of a later one, which a running etcd has picked up. */
-    MemberSetup withReloadedFilesOf(MemberSetup later) {
+    public MemberSetup withReloadedFilesOf(MemberSetup later) {
         Map<String, Part> merged = new TreeMap<>(parts);
         merged.replaceAll((name, part) ->
                 ConfigItem.parse(part.item()).isReloaded() ? later.parts.getOrDefault(name, part) : part);
@@ -250,7 +250,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     }
 
     /** Returns what differs in a later setup. A change is left out if another one accounts for it. */
-    List<Change> findChanges(MemberSetup later) {
+    public List<Change> findChanges(MemberSetup later) {
         Set<String> names = new TreeSet<>(parts.keySet());
         names.addAll(later.parts.keySet());
         names.removeIf(name -> parts.containsKey(name)

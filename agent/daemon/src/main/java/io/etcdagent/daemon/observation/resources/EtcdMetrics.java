@@ -96,7 +96,7 @@ public record EtcdMetrics(
         public record Bucket(double bound, long count) {}
 
         /** Returns the observations added since the previous snapshot. */
-        Histogram since(Histogram previous) {
+        public Histogram since(Histogram previous) {
             return new Histogram(
                     buckets.stream()
                             .map(bucket ->
@@ -106,7 +106,7 @@ public record EtcdMetrics(
                     sum - previous.sum);
         }
 
-        long countUpTo(double bound) {
+        public long countUpTo(double bound) {
             return buckets.stream()
                     .filter(bucket -> bucket.bound() == bound)
                     .mapToLong(Bucket::count)
@@ -120,7 +120,7 @@ public record EtcdMetrics(
      * @param isServing whether a member is up. It is no finding that etcd cannot connect to the others
      * @throws IOException if all URLs fail. The message lists each error
      */
-    static EtcdMetrics read(EtcdHttp http, List<URI> urls, long timestampNanos, Predicate<MemberId> isServing)
+    public static EtcdMetrics read(EtcdHttp http, List<URI> urls, long timestampNanos, Predicate<MemberId> isServing)
             throws IOException {
         List<String> failures = new ArrayList<>();
         for (URI url : urls) {
@@ -225,7 +225,7 @@ public record EtcdMetrics(
     }
 
     /** Returns whether both scrapes may come from the same etcd process. A counter that decreased means a restart. */
-    boolean isSameProcess(EtcdMetrics previous) {
+    public boolean isSameProcess(EtcdMetrics previous) {
         return walFsync.count() >= previous.walFsync.count();
     }
 }

@@ -20,7 +20,7 @@ public class MemberData {
     private static final Logger log = LoggerFactory.getLogger(MemberData.class);
 
     /** The disk space needed besides the database: two WAL segments of 64 MB, and as much again as working space. */
-    static final long MARGIN_BYTES = 256L << 20;
+    public static final long MARGIN_BYTES = 256L << 20;
 
     private static final String UNKNOWN_DIRECTORY = "cannot determine etcd's data directory";
 

@@ -98,7 +98,7 @@ public final class StagingEtcd {
     }
 
     /** Checks whether the agent can run the unit's etcd with the unit's peer settings. Changes nothing. */
-    JoinSupport check() {
+    public JoinSupport check() {
         try {
             return check(reader.read());
         } catch (UnitException e) {
@@ -168,7 +168,7 @@ public final class StagingEtcd {
     }
 
     /** Returns the version of the unit's etcd, or empty if the agent cannot run it. */
-    Optional<EtcdVersion> version() {
+    public Optional<EtcdVersion> version() {
         try {
             return check() instanceof JoinSupport.Supported supported
                     ? EtcdOutput.findVersion(launcher.run(
@@ -182,7 +182,7 @@ public final class StagingEtcd {
     }
 
     /** Returns the quota of the unit's next start. */
-    Quota unitQuota() {
+    public Quota unitQuota() {
         try {
             NextStart nextStart = reader.read();
             return nextStart.isComplete() ? LocalMember.quota(nextStart.settings()) : Quota.UNKNOWN;
@@ -193,7 +193,7 @@ public final class StagingEtcd {
     }
 
     /** Starts etcd on the staged data of a single member. It opens no port, so the unit's etcd may be running. */
-    Instance startIsolated(DataDirectory data, String initialCluster) throws IOException {
+    public Instance startIsolated(DataDirectory data, String initialCluster) throws IOException {
         return start(data, initialCluster, Map.of("listen-peer-urls", "unix://peer:0"));
     }
 
@@ -271,7 +271,7 @@ public final class StagingEtcd {
     }
 
     /** A started staging etcd. Not thread-safe. */
-    static final class Instance implements AutoCloseable {
+    public static final class Instance implements AutoCloseable {
 
         private final Process process;
         private final InputStream output;
@@ -289,24 +289,24 @@ public final class StagingEtcd {
             });
         }
 
-        boolean isRunning() {
+        public boolean isRunning() {
             return process.isAlive();
         }
 
         /** Returns whether etcd has received the cluster's data up to its own first log entry. */
-        boolean isReady() throws IOException {
+        public boolean isReady() throws IOException {
             tail.readAvailable(output);
             return ready;
         }
 
         /** Returns the reason why etcd exited if it logged one, and otherwise its last log message. */
-        String lastMessage() throws IOException {
+        public String lastMessage() throws IOException {
             tail.readAvailable(output);
             return EtcdOutput.findExitReason(tail.lines()).orElse("no output");
         }
 
         /** Sends SIGTERM to etcd without waiting for it to exit. */
-        void requestStop() {
+        public void requestStop() {
             process.destroy();
         }
 

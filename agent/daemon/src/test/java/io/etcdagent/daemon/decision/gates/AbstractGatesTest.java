@@ -22,11 +22,11 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Base class for table-driven tests of a set of gates. A subclass provides its cases in a static method named {@code
  * table}. Lists of gates are written as gate names separated by spaces.
  */
-abstract class AbstractGatesTest {
+public abstract class AbstractGatesTest {
 
     private final List<GateId> expectedOrder;
 
-    AbstractGatesTest(String gates) {
+    protected AbstractGatesTest(String gates) {
         this.expectedOrder = ids(gates);
     }
 
@@ -36,29 +36,29 @@ abstract class AbstractGatesTest {
                 .toList();
     }
 
-    static GateId gateId(GateView gate) {
+    protected static GateId gateId(GateView gate) {
         return GateId.find(gate.name()).orElseThrow();
     }
 
     /** A cluster state and the exact set of gates that fail in it. */
-    record GateCase(ClusterFixture cluster, String description, Set<GateId> failed) {
+    public record GateCase(ClusterFixture cluster, String description, Set<GateId> failed) {
         @Override
         public String toString() {
             return description;
         }
     }
 
-    static GateCase passing(ClusterFixture cluster, String description) {
+    protected static GateCase passing(ClusterFixture cluster, String description) {
         return new GateCase(cluster, description, Set.of());
     }
 
-    static GateCase failing(ClusterFixture cluster, String description, String gates) {
+    protected static GateCase failing(ClusterFixture cluster, String description, String gates) {
         return new GateCase(cluster, description, Set.copyOf(ids(gates)));
     }
 
-    abstract List<GateView> check(ClusterFixture cluster, Set<GateId> overrides);
+    protected abstract List<GateView> check(ClusterFixture cluster, Set<GateId> overrides);
 
-    abstract Stream<GateCase> cases();
+    protected abstract Stream<GateCase> cases();
 
     @ParameterizedTest
     @MethodSource("table")
@@ -96,13 +96,13 @@ abstract class AbstractGatesTest {
     }
 
     /** Requests an override for every gate, and asserts which gates are overridden and which pass on their own. */
-    void assertOverridden(Set<GateId> softGates, ClusterFixture cluster, Set<GateId> passingGates) {
+    protected void assertOverridden(Set<GateId> softGates, ClusterFixture cluster, Set<GateId> passingGates) {
         List<GateView> results = check(cluster, Set.of(GateId.values()));
         assertEquals(new TreeSet<>(softGates), select(results, GateView::overridden));
         assertEquals(new TreeSet<>(passingGates), select(results, gate -> gate.passed() && !gate.overridden()));
     }
 
-    void assertRootCauses(ClusterFixture cluster, GateId... expected) {
+    protected void assertRootCauses(ClusterFixture cluster, GateId... expected) {
         List<GateView> failed = Gate.failed(check(cluster, Set.of()));
         assertEquals(
                 List.of(expected),
@@ -112,7 +112,7 @@ abstract class AbstractGatesTest {
     }
 
     /** Asserts that the evidence and the advice of a gate contain the given texts. */
-    void assertMessages(ClusterFixture cluster, GateId gate, String evidence, String... advice) {
+    protected void assertMessages(ClusterFixture cluster, GateId gate, String evidence, String... advice) {
         GateView view = check(cluster, Set.of()).stream()
                 .filter(result -> result.is(gate))
                 .findFirst()

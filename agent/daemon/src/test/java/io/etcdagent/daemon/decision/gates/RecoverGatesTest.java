@@ -223,12 +223,12 @@ class RecoverGatesTest extends AbstractGatesTest {
     }
 
     @Override
-    List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
+    protected List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
         return Gate.check(RecoverGates.GATES, cluster.recoverContext(), overrides);
     }
 
     @Override
-    Stream<GateCase> cases() {
+    protected Stream<GateCase> cases() {
         return table();
     }
 

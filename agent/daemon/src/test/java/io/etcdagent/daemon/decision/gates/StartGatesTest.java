@@ -177,12 +177,12 @@ class StartGatesTest extends AbstractGatesTest {
     }
 
     @Override
-    List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
+    protected List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
         return gates(Optional.of("run-1"), cluster.settle(), overrides).check(cluster.observation());
     }
 
     @Override
-    Stream<GateCase> cases() {
+    protected Stream<GateCase> cases() {
         return table();
     }
 

@@ -274,12 +274,12 @@ class StopGatesTest extends AbstractGatesTest {
     }
 
     @Override
-    List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
+    protected List<GateView> check(ClusterFixture cluster, Set<GateId> overrides) {
         return Gate.check(StopGates.GATES, cluster.stopContext(), overrides);
     }
 
     @Override
-    Stream<GateCase> cases() {
+    protected Stream<GateCase> cases() {
         return table();
     }
 
