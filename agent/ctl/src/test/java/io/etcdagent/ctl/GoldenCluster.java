@@ -1,7 +1,7 @@
 package io.etcdagent.ctl;
 
 import io.etcdagent.daemon.InProcessAgent;
-import io.etcdagent.daemon.observation.resources.Check;
+import io.etcdagent.daemon.health.resources.Check;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;

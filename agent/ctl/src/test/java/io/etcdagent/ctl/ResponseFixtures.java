@@ -1,6 +1,6 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.daemon.decision.gates.LossGate;
+import io.etcdagent.daemon.recover.LossGate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;

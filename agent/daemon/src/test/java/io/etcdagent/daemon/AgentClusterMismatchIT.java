@@ -26,7 +26,7 @@ final class AgentClusterMismatchIT {
     @Test
     void clusterMismatch_blocksStopsAndWritesUntilAccepted() throws Exception {
         try (TestAgents agents = TestAgents.start(AgentsSetup.of(1).withEmbedded(InProcessAgent::start));
-                LogCapture registryLog = LogCapture.of("io.etcdagent.daemon.etcd.coordination.AgentRegistry")) {
+                LogCapture registryLog = LogCapture.of("io.etcdagent.daemon.cluster.coordination.AgentRegistry")) {
             TestAgent agent = agents.get(0);
             agents.recreateCluster(agent);
 

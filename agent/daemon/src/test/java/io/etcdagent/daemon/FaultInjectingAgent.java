@@ -2,6 +2,7 @@ package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.host.files.StateDirectory;
+import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -10,7 +11,6 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
-import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.testkit.AgentProgram;
 import io.etcdagent.testkit.FaultPoints;

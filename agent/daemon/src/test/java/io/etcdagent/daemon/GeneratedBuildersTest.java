@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.tngtech.archunit.core.domain.JavaAccess;
 import com.tngtech.archunit.core.domain.JavaClass;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Notice;

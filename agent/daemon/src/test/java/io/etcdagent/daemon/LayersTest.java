@@ -1,11 +1,9 @@
 package io.etcdagent.daemon;
 
-import static com.tngtech.archunit.base.DescribedPredicate.alwaysTrue;
 import static com.tngtech.archunit.base.DescribedPredicate.describe;
 import static com.tngtech.archunit.base.DescribedPredicate.not;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.assignableTo;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAPackage;
-import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideInAnyPackage;
 import static com.tngtech.archunit.core.domain.JavaClass.Predicates.resideOutsideOfPackages;
 import static com.tngtech.archunit.lang.syntax.ArchRuleDefinition.noClasses;
 import static com.tngtech.archunit.library.dependencies.SlicesRuleDefinition.slices;
@@ -18,11 +16,12 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
-import io.etcdagent.daemon.decision.report.Concern;
-import io.etcdagent.daemon.decision.report.Concerns;
-import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
-import io.etcdagent.daemon.etcd.keyspace.Output;
+import io.etcdagent.daemon.health.report.Concern;
+import io.etcdagent.daemon.health.report.Concerns;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.inspect.ClientDisconnectedException;
+import io.etcdagent.daemon.inspect.Output;
+import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
@@ -33,7 +32,9 @@ import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
@@ -41,59 +42,31 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/** Tests the architecture: packages depend only on lower layers, and large libraries are confined to a few packages. */
+/** Tests the architecture: packages use only what the table allows, and large libraries are confined to a few packages. */
 class LayersTest {
 
     private static final String DAEMON = "io.etcdagent.daemon";
 
-    /** The layers from top to bottom. The root package, which wires them together, is above all of them. */
-    private static final List<String> LAYERS = List.of(
-            "config",
-            "api",
-            "api.http",
-            "api.watchdog",
-            "api.metrics",
-            "health",
-            "operation.rollout",
-            "operation.catalog",
-            "operation.replace",
-            "operation.membership",
-            "operation.maintenance",
-            "operation.restart",
-            "operation.guard",
-            "operation.engine",
-            "operation",
-            "operation.member",
-            "operation.state",
-            "backup",
-            "decision.report",
-            "decision.diagnosis",
-            "decision.advice",
-            "decision.gates",
-            "decision.preflight",
-            "decision.steps",
-            "decision.assessment",
-            "observation.network",
-            "observation.resources",
-            "observation.rollback",
-            "observation.monitor",
-            "observation.history",
-            "observation.probe",
-            "observation.cluster",
-            "etcd.coordination",
-            "etcd.settings",
-            "etcd.keyspace",
-            "etcd.grpc",
-            "etcd.client",
-            "etcd.net",
-            "etcd.tls",
-            "etcd.model",
-            "host.certificates",
-            "host.kubelet",
-            "host.systemd",
-            "host.files",
-            "host.time",
-            "spelling");
+    /**
+     * Which top-level package may use which. A row can name only the rows above it. The root package, which starts them
+     * all, may use every one, and none may use it.
+     */
+    private static final String ALLOWED_USES = """
+            host       |
+            etcd       | host
+            cluster    | host etcd
+            operation  | host etcd cluster
+            restart    | host etcd cluster operation
+            inspect    | host etcd cluster
+            recover    | host etcd cluster operation
+            backup     | host etcd cluster operation inspect
+            space      | host etcd cluster operation
+            restore    | host etcd cluster operation recover backup
+            rollout    | host etcd cluster operation space
+            health     | host etcd cluster operation restart recover backup space restore rollout
+            api        | host etcd cluster operation restart inspect backup space restore rollout health
+            config     | host etcd cluster operation backup space rollout health api
+            """;
 
     /** The generated registry of JSON adapters, which is loaded only through the service loader. */
     private static final String ADAPTERS = "jsonb";
@@ -104,65 +77,62 @@ class LayersTest {
             .withImportOption(location -> !location.contains("/testkit/") && !location.contains("-tests.jar"))
             .importPackages("io.etcdagent");
 
+    private static Map<String, List<String>> readTable() {
+        Map<String, List<String>> table = new LinkedHashMap<>();
+        for (String row : ALLOWED_USES.lines().toList()) {
+            List<String> names = List.of(row.split("[ |]+"));
+            table.put(names.get(0), names.subList(1, names.size()));
+        }
+        return table;
+    }
+
     @Test
-    void layers_listEveryPackage() {
-        Set<String> expected = new HashSet<>(LAYERS);
+    void table_listsEveryTopLevelPackage() {
+        Set<String> expected = new TreeSet<>(readTable().keySet());
         expected.add(ADAPTERS);
 
         assertEquals(
-                new TreeSet<>(expected),
+                expected,
                 CLASSES.stream()
                         .map(JavaClass::getPackageName)
                         .filter(name -> name.startsWith(DAEMON + "."))
-                        .map(name -> name.substring(DAEMON.length() + 1))
+                        .map(name -> name.substring(DAEMON.length() + 1).replaceFirst("[.].*", ""))
                         .collect(Collectors.toCollection(TreeSet::new)));
     }
 
     @Test
-    void layers_dependOnlyOnLowerLayers() {
-        for (int index = 0; index < LAYERS.size(); index++) {
-            String[] higherLayers = Stream.concat(
-                            Stream.of(DAEMON, packageName(ADAPTERS)),
-                            LAYERS.subList(0, index).stream().map(LayersTest::packageName))
+    void table_rowsNameOnlyRowsAboveThem() {
+        Set<String> above = new HashSet<>();
+        readTable().forEach((name, used) -> {
+            assertTrue(above.containsAll(used), name);
+            above.add(name);
+        });
+    }
+
+    @Test
+    void packages_useOnlyWhatTableAllows() {
+        readTable().forEach((name, used) -> {
+            String[] allowed = Stream.concat(Stream.of(name), used.stream())
+                    .map(row -> packageName(row + ".."))
                     .toArray(String[]::new);
             noClasses()
                     .that()
-                    .resideInAPackage(packageName(LAYERS.get(index)))
+                    .resideInAPackage(packageName(name + ".."))
                     .should()
-                    .dependOnClassesThat()
-                    .resideInAnyPackage(higherLayers)
+                    .dependOnClassesThat(resideInAPackage(DAEMON + "..").and(resideOutsideOfPackages(allowed)))
                     .check(CLASSES);
-        }
+        });
     }
 
+    /** A procedure is a sequence of steps. Scheduling and crash recovery are not its business. */
     @Test
-    void operationEngine_dependsOnNoProcedurePackage() {
+    void operations_doNotDependOnEngine() {
         noClasses()
                 .that()
-                .resideInAnyPackage(packageName("operation"), packageName("operation.engine"))
+                .areAssignableTo(Operation.class)
                 .should()
                 .dependOnClassesThat()
-                .resideInAnyPackage(
-                        packageName("operation.restart"),
-                        packageName("operation.guard"),
-                        packageName("operation.replace"),
-                        packageName("operation.membership"),
-                        packageName("operation.maintenance"))
-                .check(CLASSES);
-    }
-
-    @Test
-    void procedurePackages_doNotDependOnEachOther() {
-        slices().matching(DAEMON + ".operation.(*)..")
-                .should()
-                .notDependOnEachOther()
-                .ignoreDependency(resideInAPackage(packageName("operation.catalog")), alwaysTrue())
-                .ignoreDependency(
-                        alwaysTrue(),
-                        resideInAnyPackage(
-                                packageName("operation.engine"),
-                                packageName("operation.member"),
-                                packageName("operation.state")))
+                .resideInAPackage(packageName("operation.engine"))
                 .check(CLASSES);
     }
 
@@ -170,9 +140,13 @@ class LayersTest {
     void observation_givesNoAdvice() {
         noClasses()
                 .that()
-                .resideInAPackage(packageName("observation.."))
-                .and()
-                .resideOutsideOfPackage(packageName("observation.resources"))
+                .resideInAnyPackage(
+                        packageName("cluster.view"),
+                        packageName("cluster.probe"),
+                        packageName("cluster.monitor"),
+                        packageName("cluster.history"),
+                        packageName("cluster.network"),
+                        packageName("cluster.rollback"))
                 .should()
                 .dependOnClassesThat()
                 .belongToAnyOf(NextStep.class, Step.class)
@@ -186,7 +160,7 @@ class LayersTest {
                 .that()
                 .resideInAPackage(DAEMON + "..")
                 .and()
-                .resideOutsideOfPackage(packageName("spelling"))
+                .resideOutsideOfPackage(packageName("host.spelling"))
                 .should()
                 .accessTargetWhere(
                         member(NextStep.class, "<init>", "spelled", "forUnit", "forCaller", "withCallerCommand")
@@ -194,16 +168,12 @@ class LayersTest {
                 .check(CLASSES);
     }
 
-    /**
-     * The equality of steps includes their wording. A stored rollout has nothing but the command to identify a step.
-     */
+    /** The equality of steps includes their wording. */
     @Test
     void textOfSteps_isNeverRead() {
         noClasses()
                 .that()
                 .resideInAPackage(DAEMON + "..")
-                .and()
-                .doNotHaveSimpleName("RolloutNextSteps")
                 .should()
                 .accessTargetWhere(member(NextStep.class, "purpose", "command", "target", "equals")
                         .or(member(Step.class, "purpose", "equals")))
@@ -223,8 +193,8 @@ class LayersTest {
         Pattern text = Pattern.compile("etcd-agentctl |etcdctl (member|alarm|endpoint|del|defrag|compact|downgrade)"
                 + "|systemctl (start|stop|restart|kill) (?!etcd-agent|kubelet|succeeded)|, run on ");
         Set<String> found = new TreeSet<>();
-        for (JavaClass type :
-                CLASSES.that(resideInAPackage(DAEMON + "..").and(resideOutsideOfPackages(packageName("spelling"))))) {
+        for (JavaClass type : CLASSES.that(
+                resideInAPackage(DAEMON + "..").and(resideOutsideOfPackages(packageName("host.spelling"))))) {
             try (InputStream bytes =
                     type.getSource().orElseThrow().getUri().toURL().openStream()) {
                 text.matcher(new String(bytes.readAllBytes(), StandardCharsets.ISO_8859_1))
@@ -358,8 +328,8 @@ class LayersTest {
         assertTrue(CLASSES.stream().noneMatch(javaClass -> javaClass.getName().endsWith("Test")));
     }
 
-    private static String packageName(String layer) {
-        return DAEMON + "." + layer;
+    private static String packageName(String name) {
+        return DAEMON + "." + name;
     }
 
     @Test
@@ -368,9 +338,13 @@ class LayersTest {
                 .that()
                 .resideInAnyPackage(
                         packageName("operation.."),
-                        packageName("decision.gates"),
-                        packageName("decision.advice"),
-                        packageName("decision.assessment"))
+                        packageName("restart.."),
+                        packageName("recover.."),
+                        packageName("restore"),
+                        packageName("space"),
+                        packageName("rollout"),
+                        packageName("health.advice"),
+                        packageName("cluster.assessment"))
                 .or()
                 .haveSimpleName("Assessor")
                 .should()

@@ -4,11 +4,11 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.assessment.UniqueWrites;
-import io.etcdagent.daemon.decision.diagnosis.EvidenceFixture;
-import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.spelling.Spelling;
-import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
+import io.etcdagent.daemon.cluster.steps.Steps;
+import io.etcdagent.daemon.health.diagnosis.EvidenceFixture;
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.ReadDatabase;

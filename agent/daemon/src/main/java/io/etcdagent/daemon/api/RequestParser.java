@@ -3,7 +3,7 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Request;
-import io.etcdagent.daemon.etcd.coordination.FieldRules;
+import io.etcdagent.daemon.cluster.coordination.FieldRules;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.Sha256;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;

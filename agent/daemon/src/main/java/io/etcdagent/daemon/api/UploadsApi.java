@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.api.http.ApiException;
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
-import io.etcdagent.daemon.operation.replace.Uploads;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
+import io.etcdagent.daemon.restore.Uploads;
 import io.etcdagent.protocol.OperationKind;
 import java.io.InputStream;
 

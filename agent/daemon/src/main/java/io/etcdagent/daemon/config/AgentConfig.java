@@ -2,13 +2,13 @@ package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.etcd.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.etcd.grpc.Credentials;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
-import io.etcdagent.daemon.observation.resources.Check;
+import io.etcdagent.daemon.health.resources.Check;
 import java.net.InetSocketAddress;
 import java.net.URI;
 import java.nio.file.Path;

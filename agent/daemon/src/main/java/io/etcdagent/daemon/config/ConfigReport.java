@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.api.http.TlsListener;
-import io.etcdagent.daemon.decision.preflight.PreflightReport;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
@@ -16,7 +15,8 @@ import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.host.files.ReadAccess;
-import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.tls.TlsFilesException;

@@ -1,18 +1,18 @@
 package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.decision.assessment.RebuildRecord;
-import io.etcdagent.daemon.decision.diagnosis.FindingExchange;
-import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner.Section;
-import io.etcdagent.daemon.etcd.coordination.Keys;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
+import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
+import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner.Section;
+import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.rollback.HighWaterRecords;
+import io.etcdagent.daemon.health.diagnosis.FindingExchange;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.resources.DiskSpaceReports;
-import io.etcdagent.daemon.observation.rollback.HighWaterRecords;
-import io.etcdagent.daemon.operation.rollout.PreflightSurvey;
-import io.etcdagent.daemon.operation.rollout.RolloutStore;
+import io.etcdagent.daemon.rollout.PreflightSurvey;
+import io.etcdagent.daemon.rollout.RolloutStore;
+import io.etcdagent.daemon.space.DiskSpaceReports;
 import java.util.List;
 
 /** Lists every key that the agents read from etcd, with its format. Other keys under the prefix are never read. */

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.config;
 
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.util.Optional;

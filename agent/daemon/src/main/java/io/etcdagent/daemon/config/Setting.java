@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.config;
 
-import io.etcdagent.daemon.observation.resources.Check;
+import io.etcdagent.daemon.health.resources.Check;
 
 /** The agent's settings. Each is read from the environment variable {@code ETCD_AGENT_<name>}. */
 public enum Setting {

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.health;
 
-import io.etcdagent.daemon.decision.assessment.LocalIdentity;
-import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
-import io.etcdagent.daemon.etcd.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
+import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
+import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.rollback.RollbackDetector;
-import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.decision.steps.EtcdctlCommand;
-import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
+import io.etcdagent.daemon.cluster.steps.Steps;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.Symptom;
-import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.DiagnosisId;

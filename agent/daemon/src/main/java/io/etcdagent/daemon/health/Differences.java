@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.etcd.coordination.AgentRegistry;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.FieldRules;
-import io.etcdagent.daemon.etcd.coordination.Keys;
-import io.etcdagent.daemon.etcd.coordination.SharedState;
+import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.FieldRules;
+import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.SharedState;
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;

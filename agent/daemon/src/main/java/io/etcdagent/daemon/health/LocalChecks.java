@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.backup.Backups;
-import io.etcdagent.daemon.decision.advice.SpacePlanner;
-import io.etcdagent.daemon.decision.preflight.PreflightMonitor;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.resources.Check;
-import io.etcdagent.daemon.observation.resources.NodeMonitor;
-import io.etcdagent.daemon.operation.guard.Guard;
-import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.health.resources.Check;
+import io.etcdagent.daemon.health.resources.NodeMonitor;
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
+import io.etcdagent.daemon.restart.guard.Guard;
+import io.etcdagent.daemon.space.SpacePlanner;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.Step;
 import java.util.List;

@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.health;
 
-import io.etcdagent.daemon.decision.report.Concern;
-import io.etcdagent.daemon.decision.report.Concerns;
-import io.etcdagent.daemon.decision.report.Warnings;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.health.report.Concern;
+import io.etcdagent.daemon.health.report.Concerns;
+import io.etcdagent.daemon.health.report.Warnings;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
-import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AgentView;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
+import io.etcdagent.daemon.cluster.coordination.RestartLock;
 import io.etcdagent.daemon.operation.state.OperationStore;
 
 /**

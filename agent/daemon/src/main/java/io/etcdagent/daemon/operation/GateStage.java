@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.coordination.RestartLock;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationRequest;
 import java.util.List;

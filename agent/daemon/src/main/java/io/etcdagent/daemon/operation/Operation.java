@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.protocol.GateView;

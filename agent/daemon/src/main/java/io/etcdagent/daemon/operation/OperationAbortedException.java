@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.etcd.coordination.CoordinationException.ContentionException;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException.ContentionException;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.gates.Gate;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.member.MemberStart;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.GateId;

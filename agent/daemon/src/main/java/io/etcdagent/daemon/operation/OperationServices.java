@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.diagnosis.Advisor;
+import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
-import io.etcdagent.daemon.etcd.coordination.Keys;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.protocol.Notice;
 import java.util.Optional;
 

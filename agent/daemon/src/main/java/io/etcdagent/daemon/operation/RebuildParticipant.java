@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.assessment.DataSource;
-import io.etcdagent.daemon.decision.assessment.LocalData;
+import io.etcdagent.daemon.cluster.assessment.DataSource;
+import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import java.io.IOException;

@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.PhaseRules;
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.member.UnsafeStartException;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;

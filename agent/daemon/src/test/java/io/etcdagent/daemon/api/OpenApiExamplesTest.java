@@ -4,9 +4,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.Curl;
 import io.etcdagent.daemon.api.http.UnixListenerFixture;
-import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
-import io.etcdagent.daemon.etcd.keyspace.DataReader.KeyQuery;
-import io.etcdagent.daemon.etcd.keyspace.Output;
+import io.etcdagent.daemon.inspect.ClientDisconnectedException;
+import io.etcdagent.daemon.inspect.DataReader.KeyQuery;
+import io.etcdagent.daemon.inspect.Output;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.AlarmsView;

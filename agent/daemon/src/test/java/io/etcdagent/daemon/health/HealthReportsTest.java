@@ -3,11 +3,11 @@ package io.etcdagent.daemon.health;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.decision.report.PlannedWork;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.etcd.coordination.SharedState.CachedDisruption.State;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
+import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption.State;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.health.report.PlannedWork;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.Action.Operate;

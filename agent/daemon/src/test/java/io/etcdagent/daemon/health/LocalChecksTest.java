@@ -2,9 +2,9 @@ package io.etcdagent.daemon.health;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.decision.advice.SpacePlanner;
-import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.etcd.model.Quota;
+import io.etcdagent.daemon.space.SpacePlanner;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;

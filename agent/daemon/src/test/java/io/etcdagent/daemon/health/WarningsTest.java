@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.health.resources.Check;
 import io.etcdagent.daemon.host.time.SystemTime;
-import io.etcdagent.daemon.observation.resources.Check;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.DiagnosisId;

@@ -4,7 +4,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.preflight.PreflightFinding;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -12,6 +11,7 @@ import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.operation.engine.EngineFixture;
 import io.etcdagent.daemon.operation.engine.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.operation.engine.TestEngine;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.testing.Observations;

@@ -2,8 +2,8 @@ package io.etcdagent.daemon.operation;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import io.etcdagent.daemon.operation.member.LeadershipTransfer;
 import io.etcdagent.daemon.testing.Observations;
 import java.util.Optional;

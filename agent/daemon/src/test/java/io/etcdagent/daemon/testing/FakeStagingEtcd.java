@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.operation.replace.StagingEtcd;
+import io.etcdagent.daemon.recover.StagingEtcd;
 import java.util.Optional;
 
 /** Provides the {@link StagingEtcd} for tests that never create a member. */

@@ -1,15 +1,15 @@
 package io.etcdagent.daemon.testing;
 
-import io.etcdagent.daemon.decision.preflight.PreflightFinding;
-import io.etcdagent.daemon.decision.preflight.PreflightReport;
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.spelling.Spelling;
-import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.testing;
 
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.ClusterView.MemberObservation;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;

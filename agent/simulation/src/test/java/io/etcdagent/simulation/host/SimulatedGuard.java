@@ -1,8 +1,8 @@
 package io.etcdagent.simulation.host;
 
 import io.etcdagent.daemon.api.http.ApiException;
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.GuardResponse;

@@ -1,7 +1,7 @@
 package io.etcdagent.simulation.host;
 
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStore;

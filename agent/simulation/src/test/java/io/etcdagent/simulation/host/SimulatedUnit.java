@@ -1,7 +1,8 @@
 package io.etcdagent.simulation.host;
 
-import io.etcdagent.daemon.decision.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
@@ -9,8 +10,7 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.spelling.Spelling;
-import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.daemon.operation.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;

@@ -6,7 +6,7 @@ import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.multihost.HealthSummary;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.daemon.api.http.ApiException;
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.simulation.host.SimulatedHost;

@@ -1,10 +1,10 @@
 package io.etcdagent.simulation.invariants;
 
-import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.decision.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.assessment.Assessment;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.Quorum;
 import io.etcdagent.simulation.etcd.EtcdData;
 import io.etcdagent.simulation.etcd.EtcdNode;
 import io.etcdagent.simulation.etcd.ServingCluster;

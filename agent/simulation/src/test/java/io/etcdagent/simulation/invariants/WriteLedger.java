@@ -1,7 +1,7 @@
 package io.etcdagent.simulation.invariants;
 
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.etcd.model.KeyValue;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.simulation.etcd.AcknowledgedWrite;

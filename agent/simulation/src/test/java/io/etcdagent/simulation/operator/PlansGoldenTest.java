@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.Ways;
-import io.etcdagent.daemon.decision.advice.RepairPlannerTest;
+import io.etcdagent.daemon.health.advice.RepairPlannerTest;
 import io.etcdagent.protocol.NextStep;
 import java.io.IOException;
 import java.nio.file.Files;

@@ -6,10 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.ApiException;
-import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.operation.engine.Operations;
-import io.etcdagent.daemon.operation.rollout.Rollouts;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
+import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;

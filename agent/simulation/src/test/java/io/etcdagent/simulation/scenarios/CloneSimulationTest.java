@@ -5,9 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.assessment.Assessment;
-import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.NextStep;

@@ -6,10 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 import static org.junit.jupiter.api.Assertions.fail;
 
-import io.etcdagent.ctl.rebuild.Candidate;
-import io.etcdagent.ctl.rebuild.RebuildPlan;
-import io.etcdagent.ctl.rebuild.RebuildResult;
-import io.etcdagent.ctl.rebuild.RebuildResult.Status;
+import io.etcdagent.ctl.restore.Candidate;
+import io.etcdagent.ctl.restore.RebuildPlan;
+import io.etcdagent.ctl.restore.RebuildResult;
+import io.etcdagent.ctl.restore.RebuildResult.Status;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;

@@ -2,9 +2,9 @@ package io.etcdagent.simulation.scenarios;
 
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.restart.RestartTask;
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
-import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.ActionView;

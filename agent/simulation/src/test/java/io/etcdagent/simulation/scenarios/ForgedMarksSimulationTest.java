@@ -5,13 +5,13 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.Acceptance;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.Loss;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Acceptance;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Loss;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.Mark;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.HealthReport;

@@ -7,8 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.operation.guard.Guard;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.daemon.restart.guard.Guard;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;

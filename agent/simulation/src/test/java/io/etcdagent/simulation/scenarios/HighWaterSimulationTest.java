@@ -3,10 +3,10 @@ package io.etcdagent.simulation.scenarios;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.etcd.model.KeyValue;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
 import io.etcdagent.simulation.etcd.Leader;
 import io.etcdagent.simulation.host.SimulatedAgent;
 import io.etcdagent.simulation.host.SimulatedDisk;

@@ -3,7 +3,7 @@ package io.etcdagent.simulation.scenarios;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.steps.Steps;
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;

@@ -9,7 +9,7 @@ import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Role;
-import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;

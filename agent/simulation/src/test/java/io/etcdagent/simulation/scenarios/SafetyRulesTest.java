@@ -197,7 +197,7 @@ class SafetyRulesTest {
                     "an aborted restart is undone before the lock is released",
                     Simulation.ABORTED_RESTART,
                     new Mutation(
-                            "operation/restart/RestartOperation",
+                            "restart/RestartOperation",
                             "return run.undo(e);",
                             "stop.releaseLock(); return run.undo(e);")),
             new Rule(
@@ -227,7 +227,7 @@ class SafetyRulesTest {
                     "the stop phase is checkpointed before the recheck",
                     Simulation.AGENTS,
                     new Mutation(
-                            "operation/restart/RestartOperation",
+                            "restart/RestartOperation",
                             "run.enterPhase(Phase.STOP, \"stopping etcd\"); stop.recheckAndCommit();",
                             "stop.recheckAndCommit(); run.enterPhase(Phase.STOP, \"stopping etcd\");")),
             new Rule(
@@ -238,9 +238,7 @@ class SafetyRulesTest {
                     "a refresh waits for a health check that started after the request",
                     Simulation.AGENTS,
                     new Mutation(
-                            "observation/monitor/HealthMonitor",
-                            "sequence = lastStarted + 1;",
-                            "sequence = lastStarted;")),
+                            "cluster/monitor/HealthMonitor", "sequence = lastStarted + 1;", "sequence = lastStarted;")),
             new Rule(
                     "crash recovery starts etcd even if the unit is active",
                     Simulation.RARE_FAULTS,
@@ -251,7 +249,7 @@ class SafetyRulesTest {
             new Rule(
                     "a NOSPACE alarm does not fail the start gates",
                     Simulation.RARE_FAULTS,
-                    new Mutation("decision/gates/StartGates", "Set.of(Alarm.Type.NOSPACE)", "Set.of()")),
+                    new Mutation("operation/gates/StartGates", "Set.of(Alarm.Type.NOSPACE)", "Set.of()")),
 
             // The preflight.
             new Rule(
@@ -269,24 +267,24 @@ class SafetyRulesTest {
                     "the preflight checks for force-new-cluster",
                     Simulation.HARMFUL_START,
                     new Mutation(
-                            "decision/preflight/HostPreflight",
+                            "operation/preflight/HostPreflight",
                             "findings.addAll(ForceNewClusterCheck.check(nextStart));",
                             "")),
             new Rule(
                     "the preflight checks the version",
                     Simulation.WRONG_VERSION,
-                    new Mutation("decision/preflight/HostPreflight", "version.canRunIn(clusterVersion)", "true")),
+                    new Mutation("operation/preflight/HostPreflight", "version.canRunIn(clusterVersion)", "true")),
             new Rule(
                     "the preflight checks the peer URL",
                     Simulation.WRONG_PEER_URL,
                     new Mutation(
-                            "decision/preflight/HostPreflight",
+                            "operation/preflight/HostPreflight",
                             "findings.addAll(checkPeerUrls(nextStart, cluster));",
                             "")),
             new Rule(
                     "the preflight checks whose data it is",
                     Simulation.OTHER_MEMBERS_DATA,
-                    new Mutation("decision/preflight/DataCheck", "checkOwner(data, nextStart, cluster))", ")")),
+                    new Mutation("operation/preflight/DataCheck", "checkOwner(data, nextStart, cluster))", ")")),
             new Rule(
                     "the rescue timer is disarmed while a start is harmful",
                     Simulation.HELD_DOWN,
@@ -301,11 +299,11 @@ class SafetyRulesTest {
             new Rule(
                     "a restarted member must have the same peers",
                     Simulation.LATE_FORK,
-                    new Mutation("decision/gates/StartGates", "!expectation.members().isEmpty()", "false")),
+                    new Mutation("operation/gates/StartGates", "!expectation.members().isEmpty()", "false")),
             new Rule(
                     "a restarted member must not have older data",
                     Simulation.ROLLBACK_WHILE_STOPPED,
-                    new Mutation("decision/gates/StartGates", "expectation.commitIndex() > 0", "false")),
+                    new Mutation("operation/gates/StartGates", "expectation.commitIndex() > 0", "false")),
             new Rule(
                     "a crash loop is reported before the verify timeout",
                     Simulation.CRASH_LOOP,
@@ -316,12 +314,12 @@ class SafetyRulesTest {
             new Rule(
                     "lost writes make the verdict unhealthy",
                     Simulation.CLUSTER_ROLLBACK,
-                    new Mutation("observation/rollback/RollbackDetector", "checkForLostWrites(observation, list);", ""),
-                    new Mutation("observation/rollback/RollbackDetector", "!rollback.isBehind()", "true")),
+                    new Mutation("cluster/rollback/RollbackDetector", "checkForLostWrites(observation, list);", ""),
+                    new Mutation("cluster/rollback/RollbackDetector", "!rollback.isBehind()", "true")),
             new Rule(
                     "an accepted rollback is no longer reported",
                     Simulation.CLUSTER_ROLLBACK,
-                    new Mutation("observation/rollback/RollbackDetector", ".ifPresent(this::apply);", ";")),
+                    new Mutation("cluster/rollback/RollbackDetector", ".ifPresent(this::apply);", ";")),
             new Rule(
                     "a backup with a higher revision does not expire",
                     Simulation.RETENTION,
@@ -330,14 +328,14 @@ class SafetyRulesTest {
                     "log lines from before a change are not evidence",
                     Simulation.OUTDATED_LOG,
                     new Mutation(
-                            "decision/diagnosis/EvidenceCollector",
+                            "health/diagnosis/EvidenceCollector",
                             "etcdDown && !invocation.lines().isEmpty()",
                             "false")),
             new Rule(
                     "the diagnosis of a lost quorum offers a rebuild",
                     Simulation.LOST_QUORUM,
                     new Mutation(
-                            "decision/advice/QuorumRows",
+                            "health/advice/QuorumRows",
                             "rebuild(\"Rebuild only if a majority of the members is permanently lost\")",
                             "List.<Step>of()")),
 
@@ -346,14 +344,14 @@ class SafetyRulesTest {
                     "only the head of the queue holds the lock",
                     Simulation.LOCK,
                     new Mutation(
-                            "etcd/coordination/RestartLock",
+                            "cluster/coordination/RestartLock",
                             "key.createRevision() < lockKey.createRevision()",
                             "false")),
             new Rule(
                     "lease validity is counted from when the keep-alive was sent",
                     Simulation.FROZEN_HOLDER,
                     new Mutation(
-                            "etcd/coordination/RestartLock",
+                            "cluster/coordination/RestartLock",
                             "sentNanos + validityNanos(grantedTtl)",
                             "time.nanos() + validityNanos(grantedTtl)")),
 
@@ -361,7 +359,7 @@ class SafetyRulesTest {
             new Rule(
                     "no member is stopped while another operation has the record",
                     Simulation.FROZEN_AGENT,
-                    new Mutation("etcd/coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
+                    new Mutation("cluster/coordination/DisruptionRecord", ".ifAbsent(keys.disruption());", ";"),
                     new Mutation(
                             "operation/GateCheck",
                             "new RecordState.OwnedByOther(disruption.describe())",
@@ -369,7 +367,8 @@ class SafetyRulesTest {
             new Rule(
                     "only the owner removes the record",
                     Simulation.LOCK,
-                    new Mutation("etcd/coordination/DisruptionRecord", ".ifCreatedAt(keys.disruption(), token)", "")),
+                    new Mutation(
+                            "cluster/coordination/DisruptionRecord", ".ifCreatedAt(keys.disruption(), token)", "")),
 
             // The stop.
             new Rule(
@@ -401,55 +400,50 @@ class SafetyRulesTest {
                     "the start is blocked before the members change",
                     Simulation.INSTALLATION,
                     new Mutation(
-                            "operation/replace/MemberReplacement",
+                            "recover/MemberReplacement",
                             "stopAndBlockStart(data, blockReason()); removeDeadMember();",
                             "removeDeadMember();"),
                     new Mutation(
-                            "operation/replace/MemberReplacement",
+                            "recover/MemberReplacement",
                             "LocalData.read(data.walPath()).isAbsent() && data.startBlockReason().isEmpty()",
                             "false")),
             new Rule(
                     "the record is held while the members change",
                     Simulation.JOIN_PATH,
-                    new Mutation(
-                            "operation/replace/MemberReplacement", "run.takeOverRecord();", "run.removeRecord();")),
+                    new Mutation("recover/MemberReplacement", "run.takeOverRecord();", "run.removeRecord();")),
             new Rule(
                     "the dead member is removed before the new one is added",
                     Simulation.JOIN_PATH,
                     new Mutation(
-                            "operation/replace/MemberReplacement",
-                            "removeDeadMember(); advanceDurably(",
-                            "advanceDurably(")),
+                            "recover/MemberReplacement", "removeDeadMember(); advanceDurably(", "advanceDurably(")),
             new Rule(
                     "a join does not remove a serving voter",
                     Simulation.LIVE_REPLACEMENT,
                     new Mutation(
-                            "decision/gates/JoinGates",
+                            "recover/JoinGates",
                             "hard(GateId.MEMBER_IDENTIFIED, JoinGates::replacedMemberIdentified),",
                             "")),
             new Rule(
                     "a new member is added as a learner",
                     Simulation.JOIN_PATH,
-                    new Mutation("operation/replace/MemberReplacement", "context.supportsLearners();", "false;")),
+                    new Mutation("recover/MemberReplacement", "context.supportsLearners();", "false;")),
             new Rule(
                     "an interrupted learner is removed before its data is deleted",
                     Simulation.INTERRUPTED_BOOTSTRAP,
                     new Mutation(
-                            "operation/replace/MemberReplacement",
-                            "removeInterruptedLearner(data);",
-                            "data.deleteStaging();")),
+                            "recover/MemberReplacement", "removeInterruptedLearner(data);", "data.deleteStaging();")),
             new Rule(
                     "the old data is moved aside after the new data is complete",
                     Simulation.INSTALLATION,
                     new Mutation(
-                            "operation/replace/MemberReplacement",
+                            "recover/MemberReplacement",
                             "beforeBootstrap(); bootstrap(data, initialCluster);",
                             "beforeBootstrap(); data.moveAside(run.checkpoint().oldDataSuffix()); bootstrap(data, initialCluster);")),
             new Rule(
                     "the installation is checkpointed after the new data is complete",
                     Simulation.INTERRUPTED_BOOTSTRAP,
                     new Mutation(
-                            "operation/replace/MemberReplacement",
+                            "recover/MemberReplacement",
                             "advanceDurably(Phase.BOOTSTRAP,",
                             "advanceDurably(Phase.MOVE_ASIDE,")),
             new Rule(
@@ -476,21 +470,20 @@ class SafetyRulesTest {
             new Rule(
                     "a learner is promoted after its unit has caught up",
                     Simulation.JOIN_PATH,
-                    new Mutation("operation/replace/MemberReplacement", "awaitCaughtUp(memberStart);", "")),
+                    new Mutation("recover/MemberReplacement", "awaitCaughtUp(memberStart);", "")),
             new Rule(
                     "a resumed recovery checks that the member is still dead",
                     Simulation.REVIVED_MEMBER,
-                    new Mutation(
-                            "operation/replace/RecoverOperation", "run.checkpoint().phase() != Phase.REMOVE", "true")),
+                    new Mutation("recover/RecoverOperation", "run.checkpoint().phase() != Phase.REMOVE", "true")),
             new Rule(
                     "a resumed join checks that the member is still dead",
                     Simulation.REVIVED_MEMBER,
-                    new Mutation("operation/replace/JoinOperation", "if (runningMember.isPresent())", "if (false)")),
+                    new Mutation("recover/JoinOperation", "if (runningMember.isPresent())", "if (false)")),
             new Rule(
                     "a recovery needs only a quorum of healthy voters",
                     Simulation.TWO_WIPED,
                     new Mutation(
-                            "decision/gates/RecoverGates",
+                            "recover/RecoverGates",
                             "if (others.hasQuorum())",
                             "if (others.hasQuorum() && others.describeUnhealthyVoters().isEmpty())")),
 
@@ -499,54 +492,52 @@ class SafetyRulesTest {
                     "a backup is restored before etcd is stopped",
                     Simulation.REBUILD_FROM_BACKUP,
                     new Mutation(
-                            "operation/replace/RebuildOperation",
+                            "restore/RebuildOperation",
                             "if (backup.isPresent() && !prepared) {",
                             "stopEtcd(); if (backup.isPresent() && !prepared) {")),
             new Rule(
                     "running voters prevent a rebuild even if they reject the agent",
                     Simulation.REJECTED_AGENT,
-                    new Mutation("decision/gates/RebuildGates", "runningVoters >= quorum", "false")),
+                    new Mutation("restore/RebuildGates", "runningVoters >= quorum", "false")),
             new Rule(
                     "a rebuild from data behind the high-water mark reports the loss",
                     Simulation.LAGGING_MEMBER,
-                    new Mutation("decision/gates/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
+                    new Mutation("restore/RebuildGates", "if (lag.entries() > 0)", "if (false)")),
             new Rule(
                     "a rebuild is refused while a survivor does not report its data",
                     Simulation.SILENT_SURVIVOR,
                     new Mutation(
-                            "decision/gates/RebuildGates",
+                            "restore/RebuildGates",
                             "context.mayBeNewer(peer) || (peer.voter()",
                             "!peer.isAliveButUnresponsive() && (context.mayBeNewer(peer) || peer.voter()")),
             new Rule(
                     "a rebuild is refused while writes are only in the WAL",
                     Simulation.POWER_FAILURE,
-                    new Mutation("decision/gates/RebuildGates", "? backlog.committed() : 0", "? 0 : 0")),
+                    new Mutation("restore/RebuildGates", "? backlog.committed() : 0", "? 0 : 0")),
             new Rule(
                     "the consent to a rebuild does not cover a greater loss",
                     Simulation.GROWING_LOSS,
                     new Mutation(
-                            "operation/replace/RebuildOperation",
+                            "restore/RebuildOperation",
                             "evidence.context().lostEntries() > parameters.lostEntries()",
                             "false")),
             new Rule(
                     "accept-rollback removes the absent voters",
                     Simulation.ABSENT_VOTERS,
                     new Mutation(
-                            "operation/replace/RollbackAcceptance",
-                            "while (etcd.members(",
-                            "while (false && etcd.members(")),
+                            "restore/RollbackAcceptance", "while (etcd.members(", "while (false && etcd.members(")),
             new Rule(
                     "a resumed rebuild checks its gates again",
                     Simulation.RETURNING_QUORUM,
                     new Mutation(
-                            "operation/replace/RebuildOperation",
+                            "restore/RebuildOperation",
                             "requireGates(manifest.parameters(), Optional.of(manifest.preStopState()));",
                             "")),
             new Rule(
                     "a rebuild is abandoned if etcd has run since the restore",
                     Simulation.RETURNING_QUORUM,
                     new Mutation(
-                            "operation/replace/RebuildOperation",
+                            "restore/RebuildOperation",
                             "!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())",
                             "false")),
             new Rule(
@@ -556,13 +547,12 @@ class SafetyRulesTest {
             new Rule(
                     "a rebuild bumps the revision",
                     Simulation.UNNOTICED_LAG,
-                    new Mutation(
-                            "operation/replace/RestoredData", "\"--bump-revision=\" + bump", "\"--bump-revision=0\"")),
+                    new Mutation("restore/RestoredData", "\"--bump-revision=\" + bump", "\"--bump-revision=0\"")),
             new Rule(
                     "a second cluster makes the verdict unhealthy",
                     Simulation.UNNOTICED_LAG,
                     new Mutation(
-                            "observation/probe/OtherClusterDetector",
+                            "cluster/probe/OtherClusterDetector",
                             "view.withOtherClusters(search(view, urls))",
                             "view")),
 
@@ -570,63 +560,61 @@ class SafetyRulesTest {
             new Rule(
                     "loss: a request without the names is refused",
                     Simulation.DISASTERS,
-                    new Mutation("decision/gates/LossGate", "if (members.isEmpty())", "if (true)")),
+                    new Mutation("recover/LossGate", "if (members.isEmpty())", "if (true)")),
             new Rule(
                     "loss: a rebuild asks for the voters that do not respond",
                     Simulation.DISASTERS,
-                    new Mutation(
-                            "decision/gates/RebuildGates", "|| (peer.voter() && peer.commitIndex().isEmpty())", "")),
+                    new Mutation("restore/RebuildGates", "|| (peer.voter() && peer.commitIndex().isEmpty())", "")),
             new Rule(
                     "loss: unique writes are not replaced without consent",
                     Simulation.DISASTERS,
                     new Mutation(
-                            "decision/gates/DataVerdict",
+                            "recover/DataVerdict",
                             "return uniqueWrites.level() == UniqueWrites.Level.NONE &&",
                             "return")),
             new Rule(
                     "loss: the data of another cluster may have unique writes",
                     Simulation.DISASTERS,
                     new Mutation(
-                            "decision/assessment/UniqueWrites", "? compareWithSource(data, own, target)", "? NONE")),
+                            "cluster/assessment/UniqueWrites", "? compareWithSource(data, own, target)", "? NONE")),
             new Rule(
                     "loss: an older backup is not suggested for a rebuild",
                     Simulation.DISASTERS,
-                    new Mutation(
-                            "operation/replace/RestoredData", "backup.get().revision() > database.revision()", "true")),
+                    new Mutation("restore/RestoredData", "backup.get().revision() > database.revision()", "true")),
             // Members in unusual states.
             new Rule(
                     "etcd is not started on an empty directory",
                     Simulation.EMPTY_DIRECTORY,
                     new Mutation(
-                            "decision/preflight/DataCheck",
+                            "operation/preflight/DataCheck",
                             "List.of(noData(nextStart, configuredWal, runningWal))",
                             "List.of()")),
             new Rule(
                     "a clone is not taken for its original",
                     Simulation.CLONE,
-                    new Mutation("observation/probe/MemberCache", "copy = isCopy;", "")),
+                    new Mutation("cluster/probe/MemberCache", "copy = isCopy;", "")),
             new Rule(
                     "a clone does not remove its original",
                     Simulation.UNRECOGNIZED_CLONE,
-                    new Mutation("decision/gates/RemovalGates", "cluster.hasForeignAddress(member)", "false"),
-                    new Mutation("decision/gates/JoinGates", "context.cluster().hasForeignAddress(member)", "false")),
+                    new Mutation("recover/RemovalGates", "cluster.hasForeignAddress(member)", "false"),
+                    new Mutation("recover/JoinGates", "context.cluster().hasForeignAddress(member)", "false")),
             new Rule(
                     "a defragmentation needs room for a copy",
                     Simulation.LARGE_DATABASE,
                     new Mutation(
-                            "operation/maintenance/DefragmentOperation",
+                            "space/DefragmentOperation",
                             "storage.localFree().get()",
                             "java.util.OptionalLong.of(Long.MAX_VALUE)")),
             new Rule(
                     "a restarted learner passes the start gates",
                     Simulation.LEARNER,
                     new Mutation(
-                            "decision/gates/StartGates", "expectation.allowLearner() && !status", "false && !status")),
+                            "operation/gates/StartGates", "expectation.allowLearner() && !status", "false && !status")),
             new Rule(
                     "a recovered learner is not promoted",
                     Simulation.LEARNER,
                     new Mutation(
-                            "operation/replace/ReplacementContext",
+                            "recover/ReplacementContext",
                             "new ReplacementPlan(id, null, entry.learner())",
                             "new ReplacementPlan(id, null, false)")));
 

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.api.http;
 
-import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
-import io.etcdagent.daemon.etcd.keyspace.Output;
+import io.etcdagent.daemon.inspect.ClientDisconnectedException;
+import io.etcdagent.daemon.inspect.Output;
 import io.etcdagent.protocol.Routes;
 import java.util.Map;
 

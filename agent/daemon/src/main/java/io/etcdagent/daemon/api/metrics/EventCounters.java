@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.api.metrics;
 
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
-import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram.Bucket;
+import io.etcdagent.daemon.cluster.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.probe.EtcdMetrics.Histogram;
+import io.etcdagent.daemon.cluster.probe.EtcdMetrics.Histogram.Bucket;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;

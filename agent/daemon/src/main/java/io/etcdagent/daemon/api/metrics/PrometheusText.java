@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.api.metrics;
 
-import io.etcdagent.daemon.observation.resources.EtcdMetrics.Histogram;
+import io.etcdagent.daemon.cluster.probe.EtcdMetrics.Histogram;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.LinkedHashMap;

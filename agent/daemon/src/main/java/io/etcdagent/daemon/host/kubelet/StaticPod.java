@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.host.kubelet;
 
 import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
@@ -8,7 +9,6 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.spelling.Spelling;
 import io.etcdagent.systemd.Journalctl.Entry;
 import java.io.IOException;
 import java.nio.file.Files;

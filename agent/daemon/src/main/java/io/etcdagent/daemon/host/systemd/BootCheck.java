@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.host.systemd;
 
-import io.etcdagent.daemon.spelling.UnitSpelling;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.systemd.Systemctl;

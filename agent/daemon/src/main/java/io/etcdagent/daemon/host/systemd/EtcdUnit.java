@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.host.systemd;
 
-import io.etcdagent.daemon.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.systemd.Journalctl;
 import java.nio.file.Path;

@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.host.files.Fingerprint;
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.spelling.Spelling;
-import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.WireEnum;

@@ -1,13 +1,11 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.decision.assessment.LocalNode;
-import io.etcdagent.daemon.decision.gates.Gate;
-import io.etcdagent.daemon.decision.gates.StartGates;
-import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
@@ -20,6 +18,8 @@ import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.gates.Gate;
+import io.etcdagent.daemon.operation.gates.StartGates;
 import io.etcdagent.daemon.operation.member.MemberStart;
 import io.etcdagent.daemon.operation.member.RescueTimerRenewal;
 import io.etcdagent.daemon.operation.member.UnsafeStartException;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.PhaseRules;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationOutcome;

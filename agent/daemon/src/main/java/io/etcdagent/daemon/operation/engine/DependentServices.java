@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.view.StateFile;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.EtcdUnit.Dependent;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.StateFile;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
-import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.systemd.UnitName;

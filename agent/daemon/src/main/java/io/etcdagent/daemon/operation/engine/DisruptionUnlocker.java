@@ -1,16 +1,16 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.decision.assessment.LocalNode;
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
-import io.etcdagent.daemon.decision.steps.Steps;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.steps.Steps;
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.daemon.operation.PendingWork;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.EtcdStarter;
 import io.etcdagent.daemon.operation.member.LocalEtcd;

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem.ConflictView;
 

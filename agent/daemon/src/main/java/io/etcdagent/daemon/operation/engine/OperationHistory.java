@@ -1,8 +1,8 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationEvents;

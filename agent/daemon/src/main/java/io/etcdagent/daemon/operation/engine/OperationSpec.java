@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationRun;
 import java.util.Optional;

@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.decision.gates.Gate;
+import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;

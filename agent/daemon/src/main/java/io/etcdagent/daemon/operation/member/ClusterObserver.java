@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.member;
 
-import io.etcdagent.daemon.observation.cluster.ClusterView;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.HealthObservation;
 
 /** Observes the local unit and every member on demand. Each call blocks until all members respond or time out. */
 @FunctionalInterface

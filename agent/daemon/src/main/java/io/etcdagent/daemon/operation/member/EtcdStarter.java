@@ -1,13 +1,13 @@
 package io.etcdagent.daemon.operation.member;
 
-import io.etcdagent.daemon.decision.assessment.StartVerdict;
-import io.etcdagent.daemon.decision.gates.PreflightGate;
-import io.etcdagent.daemon.decision.preflight.PreflightFinding;
-import io.etcdagent.daemon.decision.preflight.PreflightReport;
-import io.etcdagent.daemon.decision.preflight.StartSafety;
-import io.etcdagent.daemon.decision.preflight.StartSafety.Examination;
+import io.etcdagent.daemon.cluster.assessment.StartVerdict;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.operation.gates.PreflightGate;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.StartSafety;
+import io.etcdagent.daemon.operation.preflight.StartSafety.Examination;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import java.util.Optional;
 import java.util.Set;

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.operation.member;
 
-import io.etcdagent.daemon.decision.gates.Gate;
-import io.etcdagent.daemon.decision.gates.StartGates;
+import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
+import io.etcdagent.daemon.operation.gates.Gate;
+import io.etcdagent.daemon.operation.gates.StartGates;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;

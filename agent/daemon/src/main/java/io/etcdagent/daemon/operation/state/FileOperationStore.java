@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.state;
 
-import io.etcdagent.daemon.etcd.coordination.CoordinationException;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.NextStep;

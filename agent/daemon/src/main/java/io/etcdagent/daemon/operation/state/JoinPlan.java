@@ -1,9 +1,9 @@
 package io.etcdagent.daemon.operation.state;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.probe.MemberCache.PersistedMembers;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.observation.cluster.HighWaterMarks.PersistedState;
-import io.etcdagent.daemon.observation.probe.MemberCache.PersistedMembers;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation.state;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.decision.assessment.LocalNode;
-import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.cluster.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.coordination.PhaseRules;
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.daemon.observation.cluster.ClusterView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.operation.state;
 
-import io.etcdagent.daemon.decision.preflight.PreflightFinding.Kind;
-import io.etcdagent.daemon.decision.preflight.PreflightReport;
-import io.etcdagent.daemon.etcd.coordination.PhaseRules;
+import io.etcdagent.daemon.cluster.coordination.PhaseRules;
+import io.etcdagent.daemon.cluster.view.LastOperation;
 import io.etcdagent.daemon.host.files.AtomicFile;
-import io.etcdagent.daemon.observation.cluster.LastOperation;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.protocol.OperationState;
 import java.util.Optional;
 import java.util.Set;

@@ -8,8 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.etcd.keyspace.ClientDisconnectedException;
-import io.etcdagent.daemon.etcd.keyspace.Output;
+import io.etcdagent.daemon.inspect.ClientDisconnectedException;
+import io.etcdagent.daemon.inspect.Output;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.json.Messages;
 import java.time.Duration;

@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.UploadsApi;
 import io.etcdagent.daemon.host.time.SystemTime;
-import io.etcdagent.daemon.operation.replace.Uploads;
+import io.etcdagent.daemon.restore.Uploads;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.api.metrics;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.etcd.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.coordination.RestartLock;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;

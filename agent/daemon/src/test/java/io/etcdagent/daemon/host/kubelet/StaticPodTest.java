@@ -3,8 +3,8 @@ package io.etcdagent.daemon.host.kubelet;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.systemd.Journalctl.Entry;
 import java.io.IOException;

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.operation.engine;
 import static io.etcdagent.daemon.operation.engine.EngineFixture.checkpoint;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.operation.engine.CrashRecoveryPolicy.Action;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;

@@ -1,14 +1,14 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.decision.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.Transaction;
-import io.etcdagent.daemon.etcd.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.etcd.coordination.Keys;
-import io.etcdagent.daemon.etcd.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.time.Time;

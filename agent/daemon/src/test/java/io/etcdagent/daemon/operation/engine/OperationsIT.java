@@ -7,13 +7,13 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.decision.gates.RequestRefusedException;
+import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.engine.EngineFixture.InMemoryOperationStore;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.testing.AcceleratedTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.SharedClusterExtension;

@@ -5,8 +5,8 @@ import static io.etcdagent.daemon.operation.engine.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.observation.cluster.HealthObservation;
 import io.etcdagent.daemon.operation.engine.EngineFixture;
 import io.etcdagent.daemon.operation.engine.EngineFixture.InMemoryOperationStore;
 import io.etcdagent.daemon.operation.engine.RecordingUnit;

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.host.spelling.Spelling.Supervisor;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.DetachedProcesses.ProcessRef;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.spelling.Spelling;
-import io.etcdagent.daemon.spelling.Spelling.Supervisor;
-import io.etcdagent.daemon.spelling.UnitSpelling;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;

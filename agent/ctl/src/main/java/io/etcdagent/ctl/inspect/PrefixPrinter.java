@@ -1,0 +1,174 @@
+package io.etcdagent.ctl.inspect;
+
+import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Paragraph;
+import io.etcdagent.ctl.terminal.ProgressLine;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.DatabaseUsage;
+import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.client.AgentException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Prints what takes the space of a database.
+ *
+ * <pre>
+ * 58.0 MiB of a 64.0 MiB quota: 3.1 live, 49.2 old revisions, 5.7 free or overhead
+ *
+ *       LIVE  OLD REVISIONS     KEYS  PREFIX
+ *  390.7 KiB       49.2 MiB        1  by-dev/meta/root-coord/collection/4273
+ *    2.7 MiB              -     3000  by-dev/meta/datacoord-meta/s/
+ * </pre>
+ */
+final class PrefixPrinter {
+
+    private static final String ROW_FORMAT = "%10s  %13s  %7s  %s";
+
+    /** The rows of a terminal, less those of the command and the next prompt. */
+    private static final int SCREEN_ROWS = 22;
+
+    private static final int MIN_PREFIXES = 4;
+
+    private final EtcdAgentCtl ctl;
+    private final boolean fitsScreen;
+    private final boolean atEarlierRevision;
+    private final List<PrefixSizeView> prefixes = new ArrayList<>();
+    private @Nullable DatabaseUsage usage;
+
+    /**
+     * Creates a printer for one response.
+     *
+     * @param fitsScreen whether the smallest prefixes are merged if the output would not fit a screen
+     * @param atEarlierRevision whether a revision was requested, so that later ones take a part of the space
+     */
+    PrefixPrinter(EtcdAgentCtl ctl, boolean fitsScreen, boolean atEarlierRevision) {
+        this.ctl = ctl;
+        this.fitsScreen = fitsScreen;
+        this.atEarlierRevision = atEarlierRevision;
+    }
+
+    /** Prints nothing until the response is complete, because a part of the sizes would mislead. */
+    ExitCode print(KeySource source, byte[] prefix) throws AgentException, CommandException {
+        try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
+            source.read(ctl, line -> collect(line, progress));
+        }
+        if (usage == null) {
+            throw new CommandException(
+                    ExitCode.FAILED,
+                    Notice.of("The agent is too old to measure the database for this etcd-agentctl.")
+                            .withNext(NextStep.manual("Upgrade the agent, or use the etcd-agentctl on its host")));
+        }
+        if (ctl.isJson()) {
+            ctl.setResult(new PrefixReport(source.header(), usage, prefixes));
+            return ExitCode.OK;
+        }
+        List<String> summary = formatSummary(usage);
+        List<String> limitation = usage.limitation() == null
+                ? List.of()
+                : Paragraph.wrap("Old revisions were not measured: " + usage.limitation() + ".", "    ", ctl.columns());
+        List<String> steps = NoticeLayout.formatNextSteps(
+                source.isFile() ? usage.next() : ctl.steps().apply(usage.next()), ctl.columns());
+        int freeRows = SCREEN_ROWS - summary.size() - limitation.size() - Paragraph.countRows(steps, ctl.columns());
+        while (fitsScreen
+                && prefixes.size() > MIN_PREFIXES
+                && Paragraph.countRows(formatTable(), ctl.columns()) > freeRows) {
+            mergeLastPrefixes();
+        }
+
+        ctl.terminal().print(summary);
+        if (prefixes.isEmpty()) {
+            source.reportNoKeys(ctl, prefix);
+        } else {
+            ctl.terminal().print(formatTable());
+        }
+        limitation.forEach(ctl.terminal()::printError);
+        ctl.terminal().print(steps);
+        return ExitCode.OK;
+    }
+
+    /** Replaces the smallest row, and the row of all other keys or else the next smallest, with their sum. */
+    private void mergeLastPrefixes() {
+        PrefixSizeView other = prefixes.stream()
+                .filter(row -> row.prefix().isEmpty())
+                .findFirst()
+                .orElse(prefixes.get(prefixes.size() - 1));
+        prefixes.remove(other);
+        PrefixSizeView smallest = prefixes.remove(prefixes.size() - 1);
+        Long old = other.oldRevisionBytes();
+        prefixes.add(new PrefixSizeView(
+                "",
+                true,
+                other.keys() + smallest.keys(),
+                other.bytes() + smallest.bytes(),
+                old == null ? null : old + Objects.requireNonNullElse(smallest.oldRevisionBytes(), 0L)));
+    }
+
+    private void collect(InspectLine line, ProgressLine progress) {
+        if (line.progress() != null) {
+            progress.show(formatProgress(line.progress().bytes()));
+        } else if (line.usage() != null) {
+            usage = line.usage();
+        } else if (line.prefixSize() != null) {
+            prefixes.add(line.prefixSize());
+        }
+    }
+
+    static String formatProgress(long bytes) {
+        return "Reading the database: " + FileSize.format(bytes);
+    }
+
+    private List<String> formatSummary(DatabaseUsage database) {
+        long total = database.databaseBytes();
+        String size = FileSize.format(total)
+                + (database.quotaBytes() == null ? "" : " of a " + FileSize.format(database.quotaBytes()) + " quota");
+        Long live = database.liveBytes();
+        if (live == null) {
+            return List.of("The database has " + size + ".");
+        }
+        Long old = database.oldRevisionBytes();
+        String rest = FileSize.formatAmount(Math.max(0, total - live - (old == null ? 0 : old)), total);
+        String parts = FileSize.formatAmount(live, total) + " live, "
+                + (old == null
+                        ? rest + " other revisions, free or overhead"
+                        : FileSize.formatAmount(old, total) + " old revisions, " + rest
+                                + (atEarlierRevision ? " later revisions, " : " ") + "free or overhead");
+        String line = size + ": " + parts;
+        return Paragraph.fits(line, ctl.columns()) ? List.of(line) : List.of(size + ":", "  " + parts);
+    }
+
+    private List<String> formatTable() {
+        List<String> lines = new ArrayList<>();
+        lines.add("");
+        lines.add(Color.BOLD.apply(ROW_FORMAT.formatted("LIVE", "OLD REVISIONS", "KEYS", "PREFIX")));
+        for (PrefixSizeView row : prefixes) {
+            lines.add(ROW_FORMAT.formatted(
+                    formatSize(row.bytes()), formatSize(row.oldRevisionBytes()), row.keys(), formatPrefix(row)));
+        }
+        return lines;
+    }
+
+    private static String formatSize(@Nullable Long bytes) {
+        if (bytes == null) {
+            return "?";
+        }
+        return bytes == 0 ? "-" : FileSize.format(bytes);
+    }
+
+    private static String formatPrefix(PrefixSizeView row) {
+        String prefix = KeyPrinter.formatKey(row.prefix());
+        if (prefix.isEmpty()) {
+            return row.remainder() ? "(other keys)" : "(all keys)";
+        }
+        return row.remainder() ? prefix + " (other keys)" : prefix;
+    }
+}

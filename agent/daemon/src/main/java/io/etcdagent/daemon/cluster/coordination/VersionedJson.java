@@ -1,0 +1,79 @@
+package io.etcdagent.daemon.cluster.coordination;
+
+import io.avaje.jsonb.Json;
+import io.etcdagent.protocol.json.MalformedMessageException;
+import io.etcdagent.protocol.json.Messages;
+import java.nio.charset.StandardCharsets;
+import java.util.regex.Pattern;
+
+/**
+ * Reads and writes the agents' persistent values: JSON objects whose first field is {@code version}. Values with a
+ * different version or a missing required field are rejected. Values from etcd must be read with a {@link
+ * ValueFormat}.
+ */
+public final class VersionedJson {
+
+    private static final int VERSION = 1;
+
+    private static final Pattern VERSION_FIELD = Pattern.compile("\"version\"\\s*:\\s*\\d+\\s*,");
+
+    /** A value's version, which is read first. It is boxed, because a missing {@code int} would be read as 0. */
+    @Json
+    public record VersionHeader(Integer version) {}
+
+    private VersionedJson() {}
+
+    public static String write(Record value) {
+        return "{\"version\":" + VERSION + ',' + Messages.toJson(value).substring(1);
+    }
+
+    /**
+     * Parses a value, ignoring unknown fields.
+     *
+     * @param type must be a public record, because its fields are validated by reflection
+     * @param source the etcd key or file name, for error messages
+     */
+    public static <T extends Record> T read(String json, Class<T> type, String source)
+            throws CoordinationException.UnsupportedFormatException {
+        byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
+        int version = parse(bytes, VersionHeader.class, source, false).version();
+        if (version != VERSION) {
+            throw new CoordinationException.UnsupportedFormatException(
+                    source + " has format version " + version + ", but this agent supports only version " + VERSION
+                            + ". Upgrade the agent on this node",
+                    null,
+                    version > VERSION);
+        }
+        // A newer agent may have added an enum value, which the parser does not distinguish from other errors.
+        return parse(bytes, type, source, true);
+    }
+
+    private static <T extends Record> T parse(byte[] json, Class<T> type, String source, boolean possiblyNewer)
+            throws CoordinationException.UnsupportedFormatException {
+        try {
+            return Messages.read(json, type);
+        } catch (MalformedMessageException e) {
+            throw new CoordinationException.UnsupportedFormatException(
+                    source + " is malformed: " + e.getMessage(), e, possiblyNewer);
+        }
+    }
+
+    /**
+     * Parses a value that the agent acts on or writes back. Unknown fields are rejected, because they may be
+     * restrictions added by a newer agent.
+     */
+    public static <T extends Record> T readStrict(String json, Class<T> type, String source)
+            throws CoordinationException.UnsupportedFormatException {
+        read(json, type, source);
+        try {
+            return Messages.readStrict(
+                    VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);
+        } catch (MalformedMessageException e) {
+            throw new CoordinationException.UnsupportedFormatException(
+                    source + " was written by a newer etcd-agent (" + e.getMessage()
+                            + "). Upgrade the agent on this node",
+                    e,
+                    true);
+        }
+    }
+}

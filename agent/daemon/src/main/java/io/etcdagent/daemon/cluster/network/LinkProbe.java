@@ -1,0 +1,196 @@
+package io.etcdagent.daemon.cluster.network;
+
+import io.etcdagent.daemon.cluster.probe.EtcdMetrics;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.view.Detail;
+import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Symptom;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.host.time.Time;
+import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Finds the lost links between followers, which no request uses until one of them leads. A follower's link to the
+ * leader is proven by its linearizable read.
+ *
+ * <p>The evidence is each follower's own metrics page, so it needs no agent there, and no client of etcd can forge it.
+ * etcd notices a silent link after five seconds (ConnReadTimeout in rafthttp). Not thread-safe.
+ */
+public final class LinkProbe {
+
+    private static final Logger log = LoggerFactory.getLogger(LinkProbe.class);
+
+    /** The first etcd version that reports its active peers. */
+    private static final EtcdVersion MIN_VERSION = new EtcdVersion(3, 4, 0);
+
+    private static final Duration TIMEOUT = Duration.ofSeconds(2);
+
+    /** How long routine checks reuse a scrape, and all checks a failed one. */
+    private static final Duration ROUTINE_MAX_AGE = Duration.ofMinutes(1);
+
+    /** How long a successful scrape is reused while it reports a lost link, and by on-demand checks. */
+    private static final Duration ATTENTIVE_MAX_AGE = Duration.ofSeconds(1);
+
+    /** How often each of etcd's two probers records a round trip while it succeeds. A failing one does every 5 s. */
+    private static final Duration HEALTHY_PROBE_INTERVAL = Duration.ofSeconds(30);
+
+    /**
+     * A peer that etcd considers inactive.
+     *
+     * @param sinceNanos since when etcd's probes of it have shown no failure
+     * @param probes the number of probes at that time
+     */
+    private record InactivePeer(long sinceNanos, double probes) {
+
+        private InactivePeer update(long nanos, double newProbes) {
+            boolean healthy = newProbes >= probes && newProbes - probes <= 2 * (intervalsUntil(nanos) + 1);
+            return healthy ? this : new InactivePeer(nanos, newProbes);
+        }
+
+        /**
+         * Returns whether etcd's probes have succeeded for long enough to show that the peer is connected. A request
+         * that fails late marks a peer as inactive although it has reconnected, and nothing resets that.
+         */
+        private boolean isRefutedAt(long nanos) {
+            return intervalsUntil(nanos) >= 2;
+        }
+
+        private long intervalsUntil(long nanos) {
+            return (nanos - sinceNanos) / HEALTHY_PROBE_INTERVAL.toNanos();
+        }
+    }
+
+    private record Scrape(long nanos, boolean succeeded, Map<MemberId, InactivePeer> inactivePeers) {
+
+        private boolean reportsLost(MemberId id) {
+            InactivePeer peer = inactivePeers.get(id);
+            return succeeded && peer != null && !peer.isRefutedAt(nanos);
+        }
+
+        private boolean isCurrent(long now, boolean onDemand) {
+            return now - nanos < maxAge(onDemand).toNanos();
+        }
+
+        private Duration maxAge(boolean onDemand) {
+            if (succeeded && (onDemand || inactivePeers.keySet().stream().anyMatch(this::reportsLost))) {
+                return ATTENTIVE_MAX_AGE;
+            }
+            // A failed probe makes an inactive peer count as lost again, for a minute from the scrape that shows it.
+            return succeeded && !inactivePeers.isEmpty() ? HEALTHY_PROBE_INTERVAL : ROUTINE_MAX_AGE;
+        }
+    }
+
+    private final EtcdHttp http;
+    private final ExecutorService executor;
+    private final Time time;
+
+    private final Map<MemberId, Scrape> scrapes = new HashMap<>();
+
+    public LinkProbe(EtcdHttp http, ExecutorService executor, Time time) {
+        this.http = http;
+        this.executor = executor;
+        this.time = time;
+    }
+
+    /**
+     * Returns the view with a {@link Symptom#DISCONNECTED} finding for each lost link between two serving followers.
+     *
+     * @param onDemand whether a caller is waiting for this check
+     */
+    public ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException {
+        Map<MemberId, URI> followers = new LinkedHashMap<>();
+        cluster.servingVoters().stream()
+                .flatMap(voter -> cluster.observation(voter.id()).stream())
+                .filter(voter -> !voter.isLeader() && reportsActivePeers(voter))
+                .forEach(voter ->
+                        followers.put(voter.member().id(), voter.endpoint().orElseThrow()));
+        // A refutation must outlast an election, or each one would make an outdated report count again.
+        scrapes.keySet().removeIf(id -> cluster.find(id).isEmpty());
+        if (followers.size() < 2) {
+            return cluster;
+        }
+        refresh(followers, onDemand);
+
+        List<MemberId> ids = List.copyOf(followers.keySet());
+        List<Finding> findings = new ArrayList<>();
+        for (int index = 0; index < ids.size(); index++) {
+            MemberId first = ids.get(index);
+            for (MemberId second : ids.subList(index + 1, ids.size())) {
+                int ends = (reportsLost(first, second) ? 1 : 0) + (reportsLost(second, first) ? 1 : 0);
+                if (ends > 0) {
+                    findings.add(
+                            Finding.of(Symptom.DISCONNECTED, first, List.of(second), new Detail.ReportingEnds(ends)));
+                }
+            }
+        }
+        return cluster.withFindings(findings);
+    }
+
+    private static boolean reportsActivePeers(MemberObservation member) {
+        return member.status()
+                .flatMap(status -> EtcdVersion.parse(status.version()))
+                .filter(version -> !version.isOlderThan(MIN_VERSION))
+                .isPresent();
+    }
+
+    private boolean reportsLost(MemberId member, MemberId peer) {
+        Scrape scrape = scrapes.get(member);
+        return scrape != null && scrape.reportsLost(peer);
+    }
+
+    private void refresh(Map<MemberId, URI> followers, boolean onDemand) throws InterruptedException {
+        long now = time.nanos();
+        List<MemberId> due = new ArrayList<>();
+        List<Callable<EtcdMetrics>> calls = new ArrayList<>();
+        followers.forEach((id, endpoint) -> {
+            Scrape last = scrapes.get(id);
+            if (last == null || !last.isCurrent(now, onDemand)) {
+                due.add(id);
+                calls.add(() -> EtcdMetrics.parse(
+                        http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::containsKey));
+            }
+        });
+        if (due.isEmpty()) {
+            return;
+        }
+        List<Future<EtcdMetrics>> results = executor.invokeAll(calls, TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
+        for (int index = 0; index < due.size(); index++) {
+            MemberId id = due.get(index);
+            try {
+                scrapes.put(id, toScrape(id, results.get(index).get()));
+            } catch (ExecutionException | CancellationException e) {
+                log.debug("Cannot read the metrics of member {}: {}", id.hex(), e.getMessage());
+                Scrape last = scrapes.get(id);
+                scrapes.put(id, new Scrape(now, false, last == null ? Map.of() : last.inactivePeers()));
+            }
+        }
+    }
+
+    private Scrape toScrape(MemberId id, EtcdMetrics metrics) {
+        long now = metrics.timestampNanos();
+        Scrape last = scrapes.get(id);
+        Map<MemberId, InactivePeer> peers = new HashMap<>();
+        metrics.load().inactivePeers().forEach((peer, probes) -> {
+            InactivePeer known = last == null ? null : last.inactivePeers().get(peer);
+            peers.put(peer, known == null ? new InactivePeer(now, probes) : known.update(now, probes));
+        });
+        return new Scrape(now, true, peers);
+    }
+}

@@ -1,0 +1,8 @@
+/**
+ * The steps and etcdctl commands that the planner, the gates and the operations share. The {@code spelling} package
+ * turns them into command lines.
+ */
+@NullMarked
+package io.etcdagent.daemon.cluster.steps;
+
+import org.jspecify.annotations.NullMarked;

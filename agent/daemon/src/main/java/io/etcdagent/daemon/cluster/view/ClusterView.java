@@ -1,0 +1,851 @@
+package io.etcdagent.daemon.cluster.view;
+
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.Marks;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.daemon.etcd.tls.TlsFailure;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.FailureTolerance;
+import io.soabase.recordbuilder.core.RecordBuilder;
+import java.net.URI;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.stream.Stream;
+
+/**
+ * A snapshot of the cluster, obtained by querying all members directly.
+ *
+ * @param members the latest known member list, which always belongs to the cached cluster if a cluster is cached
+ * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
+ *     members have reported the same leader and term since the confirmation
+ * @param listAgeAtStart the part of {@code listAge} that had passed when the agent started
+ * @param localId the member that last responded at the local endpoint, unless it belongs to a different cluster or has
+ *     since been found on another host. {@link HostIdentity} also considers etcd's settings and data
+ * @param originalId the member that would be {@code localId}, had it not been found on another host
+ * @param foreignAddresses see {@link #hasForeignAddress}
+ * @param observations one observation per member
+ * @param alarms the active alarms, or empty if {@code alarmsFailure} is present
+ * @param alarmsFailure the error from reading the alarms
+ * @param observedAtNanos the time of the probe, from {@link System#nanoTime}
+ * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
+ * @param marks the log positions that the members are known to have reached
+ * @param otherClusters other clusters that are live at the addresses of current or former members
+ * @param findings what this and the other agents have found wrong with the members, in the order of their {@link Rank}
+ * @param absences the members whose host may be permanently lost, with the time since they were last known to be alive
+ * @param missingInitialPeers without a member list, the names in initial-cluster whose peer port is not open, provided
+ *     that the others are no quorum
+ * @param bootstrapping whether this agent has never reached a member, and has the list from local data that ends before
+ *     the first election
+ */
+@RecordBuilder
+@RecordBuilder.Options(
+        defaultNotNull = true,
+        addStaticBuilder = false,
+        enableGetters = false,
+        enableWither = false,
+        publicBuilderConstructors = true)
+public record ClusterView(
+        Optional<MemberList> members,
+        Duration listAge,
+        Duration listAgeAtStart,
+        Optional<MemberId> localId,
+        Optional<MemberId> originalId,
+        Set<MemberId> foreignAddresses,
+        List<MemberObservation> observations,
+        List<Alarm> alarms,
+        Optional<String> alarmsFailure,
+        long observedAtNanos,
+        Optional<ClusterMismatch> clusterMismatch,
+        DataLoss dataLoss,
+        Marks marks,
+        List<OtherCluster> otherClusters,
+        List<Finding> findings,
+        Map<MemberId, Duration> absences,
+        List<String> missingInitialPeers,
+        boolean bootstrapping) {
+
+    /**
+     * The maximum lag of a member that has caught up, in Raft entries. Statuses are read milliseconds apart and a busy
+     * cluster commits about 10,000 entries per second, so a lag of a few hundred is noise. etcd starts to reject requests
+     * at a lag of 5000 (maxGapBetweenApplyAndCommitIndex in v3_server.go).
+     */
+    public static final long MAX_LAG = 1000;
+
+    private static final Set<Symptom> SLOWNESS =
+            Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK, Symptom.PACKET_LOSS);
+
+    /** Returns a builder for a view that is initially empty. */
+    public static ClusterViewBuilder builder() {
+        return new RankingBuilder()
+                .listAge(Duration.ZERO)
+                .listAgeAtStart(Duration.ZERO)
+                .foreignAddresses(Set.of())
+                .observations(List.of())
+                .alarms(List.of())
+                .dataLoss(DataLoss.NONE)
+                .marks(Marks.NONE)
+                .otherClusters(List.of())
+                .findings(List.of())
+                .absences(Map.of())
+                .missingInitialPeers(List.of());
+    }
+
+    public ClusterViewBuilder toBuilder() {
+        return new RankingBuilder(this);
+    }
+
+    /**
+     * Another cluster that has a quorum. A fork created with {@code --force-new-cluster} has the same cluster ID.
+     *
+     * @param hasKnownMember whether it contains a known current or former member of this agent's cluster
+     * @param joinable false if the peer URLs of all its voters refuse connections
+     * @param alarms its alarms, which are read only while another cluster responds at the local endpoint
+     */
+    public record OtherCluster(
+            URI endpoint, MemberList members, boolean hasKnownMember, boolean joinable, List<Alarm> alarms) {
+
+        public OtherCluster(URI endpoint, MemberList members) {
+            this(endpoint, members, false, true, List.of());
+        }
+
+        public String describe() {
+            return "cluster " + members.clusterId().hex() + " at " + endpoint;
+        }
+    }
+
+    /**
+     * The loss of data that was known to be durable. Detection relies on previous checks and etcd's log, because a
+     * rolled-back member is indistinguishable from a healthy member once it has caught up.
+     *
+     * @param members a description of each rollback, as a sentence that names the member and has no final period
+     * @param claims the rollbacks among {@code members} whose only evidence is a record in etcd
+     * @param cluster a description of the acknowledged writes that the cluster has lost, if any
+     * @param lostWrites the positions that {@code cluster} describes
+     * @param unsupportedKeys the high-water records that a newer agent may have written. They could report a loss in a
+     *     format that this agent does not support
+     */
+    public record DataLoss(
+            Map<MemberId, String> members,
+            Map<MemberId, HighWaterMarks.Claim> claims,
+            Optional<String> cluster,
+            Optional<HighWaterMarks.Loss> lostWrites,
+            List<String> unsupportedKeys) {
+
+        public static final DataLoss NONE =
+                new DataLoss(Map.of(), Map.of(), Optional.empty(), Optional.empty(), List.of());
+
+        /** Returns a message that describes the first unsupported key, if any. */
+        public Optional<String> describeUnsupportedKey() {
+            return unsupportedKeys.stream()
+                    .findFirst()
+                    .map(key -> "Cannot determine whether a member was rolled back: " + key
+                            + " is malformed or was written by a newer etcd-agent.");
+        }
+    }
+
+    /**
+     * The result of querying one member.
+     *
+     * @param endpoint the client URL that responded, or the first client URL if none responded. Empty if the member has
+     *     no client URL
+     * @param status the member's status, or empty if it did not respond
+     * @param readFailure the error from the linearizable read. Empty if the read succeeded or was skipped, as it is for
+     *     learners and unstarted members
+     * @param statusFailure the error from the status call. Empty if it succeeded or the member has no endpoint
+     * @param tlsFailure present if the status call failed in the TLS handshake
+     * @param rejectsAgent whether the status call failed in the TLS handshake, or for lack of valid credentials or usable TLS files
+     */
+    public record MemberObservation(
+            Member member,
+            Optional<URI> endpoint,
+            Optional<MemberStatus> status,
+            Optional<String> readFailure,
+            Optional<String> statusFailure,
+            Liveness liveness,
+            Optional<TlsFailure> tlsFailure,
+            boolean rejectsAgent) {
+
+        /** Creates an observation whose liveness is derived from the status alone. */
+        public MemberObservation(
+                Member member,
+                Optional<URI> endpoint,
+                Optional<MemberStatus> status,
+                Optional<String> readFailure,
+                Optional<String> statusFailure) {
+            this(
+                    member,
+                    endpoint,
+                    status,
+                    readFailure,
+                    statusFailure,
+                    status.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN,
+                    Optional.empty(),
+                    false);
+        }
+
+        /** Returns whether the member has joined, responds and, if it is a voter, serves linearizable reads. */
+        public boolean isHealthy() {
+            return member.isStarted() && status.isPresent() && readFailure.isEmpty();
+        }
+
+        /** Returns whether the member follows a leader, or rejects this agent, which etcd does only once it is ready. */
+        public boolean isReady() {
+            return rejectsAgent
+                    || status.filter(value -> !value.leader().isNone()).isPresent();
+        }
+
+        public boolean isLeader() {
+            return status.isPresent() && status.get().isLeader();
+        }
+
+        public MemberObservation withStatus(MemberStatus newStatus) {
+            return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
+        }
+
+        public MemberObservation withReadFailure(String reason) {
+            return new MemberObservation(
+                    member, endpoint, status, Optional.of(reason), statusFailure, liveness, tlsFailure, rejectsAgent);
+        }
+
+        public MemberObservation withLiveness(Liveness newLiveness) {
+            return new MemberObservation(
+                    member, endpoint, status, readFailure, statusFailure, newLiveness, tlsFailure, rejectsAgent);
+        }
+    }
+
+    /**
+     * The local endpoint is served by a member of a different cluster, because etcd was started with different data or
+     * the endpoint is misconfigured. The agent never treats that member as the local member.
+     *
+     * @param cacheFile the file that records the expected cluster
+     * @param peerUrls the peer URLs of that member in its own list, if they differ from the configured ones
+     */
+    public record ClusterMismatch(
+            ClusterId expectedCluster, MemberId member, ClusterId actualCluster, Path cacheFile, List<URI> peerUrls) {
+
+        public String describe() {
+            return "The local endpoint is served by member " + member.hex() + " of cluster " + actualCluster.hex()
+                    + ", but this agent belongs to cluster " + expectedCluster.hex() + " (recorded in " + cacheFile
+                    + ")."
+                    + (peerUrls.isEmpty()
+                            ? ""
+                            : " That cluster lists it with the peer URL " + peerUrls.get(0)
+                                    + ", which is not in etcd's settings.");
+        }
+    }
+
+    /** Returns all statuses, including those returned by a different member than the one queried. */
+    public Stream<MemberStatus> statuses() {
+        return observations.stream().flatMap(observation -> observation.status().stream());
+    }
+
+    /** Returns the status of each member, omitting statuses returned by a different member than the one queried. */
+    public Map<Member, MemberStatus> statusByMember() {
+        Map<Member, MemberStatus> statuses = new LinkedHashMap<>();
+        for (MemberObservation observation : observations) {
+            observation
+                    .status()
+                    .filter(status ->
+                            status.memberId().equals(observation.member().id()))
+                    .ifPresent(status -> statuses.put(observation.member(), status));
+        }
+        return statuses;
+    }
+
+    /** Returns the highest commit index reported by any member, or 0 if none responded. */
+    public long maxCommitIndex() {
+        return statuses().mapToLong(MemberStatus::raftIndex).max().orElse(0);
+    }
+
+    /** Returns whether the member is a learner that has caught up. It is kept on purpose, and is no problem. */
+    public boolean isStandby(Member member) {
+        return member.learner()
+                && isServing(member)
+                && status(member.id())
+                        .filter(status ->
+                                !status.leader().isNone() && maxCommitIndex() - status.raftAppliedIndex() <= MAX_LAG)
+                        .isPresent();
+    }
+
+    /** Returns the size of the largest database file in bytes, or 0 if no member responded. */
+    public long maxDbSize() {
+        return statuses().mapToLong(MemberStatus::dbSize).max().orElse(0);
+    }
+
+    /** Returns the leader's commit index, or empty if no member reports itself as leader. */
+    public Optional<Long> leaderCommitIndex() {
+        return statuses()
+                .filter(MemberStatus::isLeader)
+                .map(MemberStatus::raftIndex)
+                .max(Long::compare);
+    }
+
+    /**
+     * Returns whether the member is reported as rolled back: by the rollback detector, or by a finding of any agent. A
+     * finding also covers a member that has not been started since, or whose only sign is etcd's panic. It may be
+     * forged, so gates use {@link #rolledBackMembers} instead.
+     */
+    public boolean isReportedAsRolledBack(Member member) {
+        return rolledBackMembers().containsKey(member.id())
+                || findingsAbout(member).stream().anyMatch(finding -> finding.id() == DiagnosisId.ROLLED_BACK);
+    }
+
+    /** Returns the members that etcd has started with a rolled-back log. See {@link DataLoss#members}. */
+    public Map<MemberId, String> rolledBackMembers() {
+        return dataLoss.members();
+    }
+
+    public ClusterView withOtherClusters(List<OtherCluster> others) {
+        return toBuilder().otherClusters(others).build();
+    }
+
+    public ClusterView withFindings(List<Finding> additional) {
+        return additional.isEmpty()
+                ? this
+                : toBuilder()
+                        .findings(Stream.concat(findings.stream(), additional.stream())
+                                .toList())
+                        .build();
+    }
+
+    /** Returns the findings that point to the member. */
+    public List<Finding> findingsAbout(Member member) {
+        return findings.stream()
+                .filter(finding -> finding.suspects(this).contains(member.id()))
+                .toList();
+    }
+
+    /** Returns whether this agent has proven that the member's data differs from that of the majority. */
+    public boolean isDiverged(Member member) {
+        return divergences(member).anyMatch(finding -> finding.symptom() == Symptom.DIVERGED);
+    }
+
+    private Stream<Finding> divergences(Member member) {
+        return findings.stream()
+                .filter(finding -> finding.id() == DiagnosisId.DIVERGED
+                        && !finding.isReported()
+                        && finding.suspects(this).contains(member.id()));
+    }
+
+    /**
+     * Returns whether the local member does not serve, keeps exiting, or is to blame for failing connections,
+     * according to any agent. A member that is merely slow is not unwell.
+     */
+    public boolean isLocalMemberUnwell() {
+        Member local = localMember().orElse(null);
+        return local == null
+                || !isServing(local)
+                || findings.stream()
+                        .filter(finding -> !finding.isWarning(this))
+                        .anyMatch(finding -> switch (finding.symptom()) {
+                            case CERTIFICATE_REJECTED -> finding.involves(local.id());
+                            case CRASHING, ETCD_CANNOT_CONNECT, DISCONNECTED ->
+                                finding.suspects(this).contains(local.id());
+                            default ->
+                                finding.is(Symptom.Category.CONNECTION)
+                                        && finding.suspects(this).contains(local.id());
+                        });
+    }
+
+    /** Returns what has changed on this host since its member last worked. */
+    public Optional<Finding> localChange() {
+        return findings.stream()
+                .filter(finding -> finding.symptom() == Symptom.CHANGED && !finding.isReported())
+                .findFirst();
+    }
+
+    /** Returns whether this agent has seen the member lose contact repeatedly. It may be healthy at the moment. */
+    public boolean isFlapping(Member member) {
+        return findingsAbout(member).stream()
+                .anyMatch(finding -> finding.symptom() == Symptom.FLAPPING && !finding.isReported());
+    }
+
+    /** Returns whether the member's peer URLs refuse new connections from this host. */
+    public boolean refusesPeers(Member member) {
+        return findings.stream()
+                .anyMatch(finding ->
+                        (finding.symptom() == Symptom.REFUSED || finding.symptom() == Symptom.NOT_A_PEER_PORT)
+                                && finding.isLocalPeerFailure()
+                                && finding.peers().contains(member.id()));
+    }
+
+    /**
+     * Returns what slows down the leader, provided that all members respond. Every write waits for the leader, so that
+     * explains the reads that time out, and even what looks like a lost quorum.
+     */
+    public Optional<Finding> slowLeader() {
+        return findings.stream().filter(this::slowsLeader).findFirst();
+    }
+
+    boolean slowsLeader(Finding finding) {
+        return SLOWNESS.contains(finding.symptom())
+                && observations.stream().allMatch(member -> member.status().isPresent())
+                && finding.suspects(this).stream()
+                        .anyMatch(
+                                id -> status(id).filter(MemberStatus::isLeader).isPresent());
+    }
+
+    /** Returns the finding that says why there is no quorum, although enough voters run. */
+    public Optional<Finding> quorumLossCause() {
+        if (waitsForOthers()
+                || localMember()
+                        .filter(local -> liveness(local) == Liveness.ALIVE)
+                        .isEmpty()) {
+            return Optional.empty();
+        }
+        // Neither a voter that is down nor one with other data keeps the running ones from electing a leader.
+        return findings.stream()
+                .filter(finding -> finding.symptom() != Symptom.DOWN && finding.id() != DiagnosisId.DIVERGED)
+                .filter(finding -> finding.rank(this).harm() == Rank.Harm.OUTAGE)
+                .findFirst();
+    }
+
+    /** Returns why the local member does not serve, or would not, because of its host or the network. */
+    public Optional<Finding> localFault() {
+        return findings.stream()
+                .filter(finding -> !finding.isReported() && isLocalFault(finding))
+                .findFirst();
+    }
+
+    private boolean isLocalFault(Finding finding) {
+        boolean suspected = localId.filter(finding.suspects(this)::contains).isPresent();
+        return switch (finding.symptom()) {
+            case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT -> suspected;
+            case PEER_URL_MISMATCH -> suspected && !waitsForOthers();
+            // No amount of resources makes up for members that are down.
+            case OPEN_FILES, SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected && quorum() != Quorum.LOST;
+            // A single peer may just have moved, in which case it connects to this member instead.
+            case REFUSED, NOT_A_PEER_PORT -> suspected && finding.isOutboundFailure();
+            default ->
+                finding.isOutboundFailure()
+                        ? suspected || isNeeded(finding.peers())
+                        : suspected && finding.source().clientPort();
+        };
+    }
+
+    /** Returns whether the member's agent says that etcd could not start again from its files. That can be forged. */
+    public boolean hasLostItsFiles(Member member) {
+        return findLossOfFiles(member).isPresent();
+    }
+
+    public Optional<Finding> findLossOfFiles(Member member) {
+        return findings.stream()
+                .filter(finding ->
+                        finding.symptom().isLossOfFiles() && finding.member().equals(member.id()))
+                .findFirst();
+    }
+
+    /** Returns whether too few of the other voters are known to run for the local member to get a quorum. */
+    public boolean waitsForOthers() {
+        return quorum() != Quorum.SERVING
+                && members.filter(list -> list.voters().stream()
+                                        .filter(voter -> isLocal(voter) || liveness(voter) == Liveness.ALIVE)
+                                        .count()
+                                < list.quorum())
+                        .isPresent();
+    }
+
+    /** Returns whether the local member could not serve without a connection to these peers. */
+    private boolean isNeeded(List<MemberId> peers) {
+        MemberList list = members.orElseThrow();
+        return list.voters().size() - peers.size() < list.quorum()
+                || statuses().anyMatch(status -> status.isLeader() && peers.contains(status.memberId()));
+    }
+
+    /** Returns whether at least two clusters accept writes. */
+    public boolean isSplit() {
+        return distinctOtherClusters().size() + (servingVoters().isEmpty() ? 0 : 1) > 1;
+    }
+
+    /** Returns the other cluster that serves the local endpoint, provided that it is the only live cluster. */
+    public Optional<OtherCluster> replacementCluster() {
+        if (clusterMismatch.isEmpty() || isSplit()) {
+            return Optional.empty();
+        }
+        ClusterId actualCluster = clusterMismatch.get().actualCluster();
+        return otherClusters.stream()
+                .filter(other -> other.members().clusterId().equals(actualCluster))
+                .findFirst();
+    }
+
+    /**
+     * Returns the live cluster that has replaced this one, which has no quorum: a rebuild, a restore, a fork, or the
+     * original of a discarded one. The member lists need not overlap, because either may have dropped the other's members.
+     */
+    public Optional<OtherCluster> successor() {
+        return replacementCluster()
+                .or(() -> otherClusters.stream()
+                        .filter(other -> servingVoters().isEmpty())
+                        .filter(other -> other.hasKnownMember()
+                                || other.members()
+                                        .clusterId()
+                                        .equals(members.orElseThrow().clusterId())
+                                || other.members()
+                                        .isRebuiltFrom(members.orElseThrow().members()))
+                        .findFirst());
+    }
+
+    /**
+     * Returns whether the cluster is serving without acknowledged writes that the local member, which is not, may still
+     * have. Its log may then have diverged, which the positions no longer show once the cluster has overtaken it.
+     */
+    public boolean mayLackLocalWrites() {
+        return dataLoss.cluster().isPresent()
+                && quorum() == Quorum.SERVING
+                && localMember().filter(member -> !isServing(member)).isPresent();
+    }
+
+    /**
+     * Returns whether the vote of a rolled-back member could elect a leader that lacks acknowledged writes. Of two
+     * voters, the other one has every committed write.
+     */
+    public boolean couldElectLeaderWithoutWrites() {
+        return quorum() != Quorum.SERVING
+                && members.filter(list -> list.voters().size() <= 2).isEmpty();
+    }
+
+    /** Returns each other cluster once, although it may be live at several endpoints. */
+    public List<OtherCluster> distinctOtherClusters() {
+        Map<MemberList, OtherCluster> clusters = new LinkedHashMap<>();
+        otherClusters.forEach(other -> clusters.putIfAbsent(other.members(), other));
+        return List.copyOf(clusters.values());
+    }
+
+    /** Returns the members whose client port fails the TLS handshake, in member list order. */
+    public Map<Member, TlsFailure> clientTlsFailures() {
+        Map<Member, TlsFailure> failures = new LinkedHashMap<>();
+        for (MemberObservation observation : observations) {
+            observation.tlsFailure().ifPresent(failure -> failures.put(observation.member(), failure));
+        }
+        return failures;
+    }
+
+    /**
+     * Returns whether a majority of the voters fail the TLS handshake. They may still have a quorum over their
+     * established connections.
+     */
+    public boolean isMajorityFailingTls() {
+        long failingVoters = clientTlsFailures().keySet().stream()
+                .filter(member -> !member.learner())
+                .count();
+        return members.isPresent() && failingVoters >= members.get().quorum();
+    }
+
+    public Quorum quorum() {
+        if (members.isEmpty()) {
+            return Quorum.UNKNOWN;
+        }
+        if (!servingVoters().isEmpty()) {
+            return Quorum.SERVING;
+        }
+        MemberList list = members.get();
+        if (list.voters().stream()
+                        .filter(voter -> liveness(voter) != Liveness.DEAD)
+                        .count()
+                < list.quorum()) {
+            return Quorum.LOST;
+        }
+        return observations.stream().anyMatch(MemberObservation::rejectsAgent) ? Quorum.UNKNOWN : Quorum.UNREACHABLE;
+    }
+
+    /** Returns how long this agent has seen no quorum. The cluster may have served while the agent was down. */
+    public Duration outage() {
+        return listAge.minus(listAgeAtStart);
+    }
+
+    public boolean isFullyHealthy() {
+        return members.isPresent()
+                && !isListUnconfirmed()
+                && localId.isPresent()
+                && clusterMismatch.isEmpty()
+                && alarms.isEmpty()
+                && alarmsFailure.isEmpty()
+                && members.get().members().stream().allMatch(this::isHealthy);
+    }
+
+    /**
+     * Returns the endpoints for accessing the agents' keys, in order of preference: healthy remote voters, other remote
+     * voters, and finally the local member, which this agent may be about to stop. Learners are omitted because they
+     * reject the requests that the lock and the disruption record need. So is a member whose data differs, because its revisions do.
+     *
+     * @return distinct endpoints, always including the local one
+     */
+    public List<URI> endpointsRemoteFirst(URI localEndpoint) {
+        return Stream.concat(
+                        observations.stream()
+                                .filter(observation -> !isLocal(observation.member()))
+                                .filter(observation ->
+                                        !observation.member().learner() && !isDiverged(observation.member()))
+                                .sorted(Comparator.comparing(observation -> !observation.isHealthy()))
+                                .map(MemberObservation::endpoint)
+                                .flatMap(Optional::stream),
+                        Stream.of(localEndpoint))
+                .distinct()
+                .toList();
+    }
+
+    public boolean isLocal(Member member) {
+        return member.id().equals(localId.orElse(null));
+    }
+
+    /** Returns whether the member list is unconfirmed: it is cached, or comes from a member without a quorum. */
+    public boolean isListUnconfirmed() {
+        return !listAge.isZero();
+    }
+
+    /** Returns the voters that serve linearizable reads. A single serving voter proves that there is a quorum. */
+    public List<Member> servingVoters() {
+        return members.map(MemberList::voters).orElse(List.of()).stream()
+                .filter(this::isServing)
+                .toList();
+    }
+
+    /** Returns the endpoints at which the {@link #servingVoters} have responded. */
+    public List<URI> servingEndpoints() {
+        return servingVoters().stream()
+                .flatMap(voter -> observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
+                .toList();
+    }
+
+    public FailureTolerance failureTolerance() {
+        return RemainingQuorum.of(this).failureTolerance();
+    }
+
+    /** Returns whether the member has no problem of its own, and is expected to reconnect and to survive a restart. */
+    boolean isReliable(Member member) {
+        return problems(member).isEmpty()
+                && findingsAbout(member).stream()
+                        .noneMatch(finding -> isUnreliable(finding) && !finding.isWarning(this));
+    }
+
+    private static boolean isUnreliable(Finding finding) {
+        return finding.is(Symptom.Category.CONNECTION)
+                || finding.is(Symptom.Category.FAULT)
+                || finding.symptom().isLossOfFiles()
+                || finding.symptom() == Symptom.ETCD_CANNOT_CONNECT
+                || finding.symptom() == Symptom.FLAPPING;
+    }
+
+    /** Returns the local member, or empty if it is unknown or not on the member list. */
+    public Optional<Member> localMember() {
+        return localId.flatMap(this::find);
+    }
+
+    /**
+     * Returns whether this host lacks all addresses in the member's peer URLs, could not check them in time,
+     * advertises another host, or only resolves their names to itself while the member runs elsewhere.
+     * Measured only for the members that this host could be taken for.
+     */
+    public boolean hasForeignAddress(Member member) {
+        return foreignAddresses.contains(member.id());
+    }
+
+    /** Returns whether a quorum confirms that the member is not on the member list. */
+    public boolean confirmsAbsenceOf(MemberId id) {
+        return members.isPresent() && !isListUnconfirmed() && find(id).isEmpty();
+    }
+
+    public Optional<Member> find(MemberId id) {
+        return members.flatMap(list -> list.find(id));
+    }
+
+    public Optional<MemberObservation> observation(MemberId id) {
+        for (MemberObservation observation : observations) {
+            if (observation.member().id().equals(id)) {
+                return Optional.of(observation);
+            }
+        }
+        return Optional.empty();
+    }
+
+    /** Returns the member's liveness, which is unknown if the member was not probed. */
+    public Liveness liveness(Member member) {
+        return observation(member.id()).map(MemberObservation::liveness).orElse(Liveness.UNKNOWN);
+    }
+
+    /** Returns the status received from the member's endpoint. */
+    public Optional<MemberStatus> status(MemberId id) {
+        return observation(id).flatMap(MemberObservation::status);
+    }
+
+    /** Returns the member's name, with its ID only if the name does not identify it. */
+    public String name(Member member) {
+        boolean shared = member.isStarted()
+                && members.filter(list -> list.findByNameOrId(member.name()).size() > 1)
+                        .isPresent();
+        return shared
+                ? member.name() + " (" + member.id().hex() + ")"
+                : member.isStarted() ? member.name() : member.label();
+    }
+
+    /** Returns the member's label, or its ID if it is not on the member list. */
+    public String label(MemberId id) {
+        return find(id).map(Member::label).orElse(id.hex());
+    }
+
+    /**
+     * Returns whether the member is serving and was not rolled back. Always false if the cluster has lost acknowledged
+     * writes.
+     */
+    public boolean isHealthy(Member member) {
+        return unhealthyReason(member).isEmpty();
+    }
+
+    /**
+     * Returns whether the member itself responds and, if it is a voter, serves linearizable reads. This is stricter
+     * than {@link MemberObservation#isHealthy}: the response must come from the expected member in the expected
+     * cluster. If several members advertise {@code localhost}, for example, a single member responds for all of them.
+     */
+    public boolean isServing(Member member) {
+        return unavailableReason(member).isEmpty();
+    }
+
+    /**
+     * Returns why the member is unhealthy, as a sentence that names the member and has no final period. All members are
+     * unhealthy if the cluster has lost acknowledged writes, because stopping any member could remove the last copy of
+     * those writes.
+     */
+    public Optional<String> unhealthyReason(Member member) {
+        List<String> problems = problems(member);
+        if (!problems.isEmpty()) {
+            return Optional.of(String.join(". ", problems));
+        }
+        return dataLoss.cluster().isPresent()
+                ? Optional.of(member.label() + " is in a cluster that has lost acknowledged writes")
+                : Optional.empty();
+    }
+
+    /**
+     * Returns the member's own problems, as sentences without a final period. A rolled-back member is unhealthy even if
+     * it is serving, because it may be missing acknowledged writes.
+     */
+    List<String> problems(Member member) {
+        return Stream.of(
+                        Stream.ofNullable(rolledBackMembers().get(member.id())),
+                        divergences(member).map(finding -> finding.describe(this)),
+                        unavailableReason(member).stream())
+                .flatMap(sentences -> sentences)
+                .toList();
+    }
+
+    /**
+     * Returns why the member is not {@link #isServing serving}, as a sentence that names it and has no final period.
+     */
+    public Optional<String> unavailableReason(Member member) {
+        return unavailableReason(member, member.label());
+    }
+
+    public Optional<String> unavailableReason(Member member, String label) {
+        if (!member.isStarted()) {
+            return Optional.of(label + " was added"
+                    + member.peerUrls().stream()
+                            .findFirst()
+                            .map(url -> " with the peer URL " + url)
+                            .orElse("")
+                    + " but has not joined yet");
+        }
+        MemberObservation observation = observation(member.id()).orElse(null);
+        if (observation == null) {
+            return Optional.of(label + " was not probed");
+        }
+        MemberStatus status = observation.status().orElse(null);
+        if (status == null && member.hasNeverJoined()) {
+            return Optional.of(label + " has not joined the cluster yet"
+                    + member.peerUrls().stream()
+                            .findFirst()
+                            .filter(url -> observation.liveness() != Liveness.ALIVE)
+                            .map(url -> ", and this host cannot connect to port " + UrlHost.port(url) + " of "
+                                    + UrlHost.of(url))
+                            .orElse(""));
+        }
+        if (status == null) {
+            return Optional.of(
+                    label + " is unreachable: " + observation.statusFailure().orElse("no client URL"));
+        }
+        if (!status.memberId().equals(member.id())) {
+            return Optional.of(label + " is unreachable: its URL is served by member "
+                    + status.memberId().hex());
+        }
+        if (members.isPresent() && !status.clusterId().equals(members.get().clusterId())) {
+            return Optional.of(
+                    label + " belongs to another cluster (" + status.clusterId().hex() + ")");
+        }
+        if (!observation.isHealthy()) {
+            return Optional.of(label + " cannot serve linearizable reads: "
+                    + observation.readFailure().orElse("not joined yet"));
+        }
+        return Optional.empty();
+    }
+
+    /** Returns the findings, with those about client connections derived anew from the observations. */
+    private List<Finding> allFindings() {
+        List<Finding> clientFailures = Finding.merge(observations.stream()
+                .flatMap(observation -> observation.tlsFailure().stream()
+                        .map(failure -> Finding.of(
+                                        Symptom.of(failure),
+                                        localId.orElse(MemberId.NONE),
+                                        List.of(observation.member().id()),
+                                        new Detail.Port(
+                                                observation
+                                                        .endpoint()
+                                                        .map(UrlHost::port)
+                                                        .orElse(0),
+                                                /* client= */ true))
+                                .from(Finding.Source.CLIENT))));
+        return Stream.concat(
+                        clientFailures.stream(),
+                        findings.stream().filter(finding -> !finding.source().clientPort()))
+                .toList();
+    }
+
+    /** Completes the findings, and puts them in the order of their {@link Rank}. */
+    private static final class RankingBuilder extends ClusterViewBuilder {
+
+        RankingBuilder() {}
+
+        RankingBuilder(ClusterView view) {
+            super(
+                    view.members(),
+                    view.listAge(),
+                    view.listAgeAtStart(),
+                    view.localId(),
+                    view.originalId(),
+                    view.foreignAddresses(),
+                    view.observations(),
+                    view.alarms(),
+                    view.alarmsFailure(),
+                    view.observedAtNanos(),
+                    view.clusterMismatch(),
+                    view.dataLoss(),
+                    view.marks(),
+                    view.otherClusters(),
+                    view.findings(),
+                    view.absences(),
+                    view.missingInitialPeers(),
+                    view.bootstrapping());
+        }
+
+        @Override
+        public ClusterView build() {
+            ClusterView given = super.build();
+            ClusterViewBuilder copy = ClusterViewBuilder.builder(given);
+            ClusterView unranked = copy.findings(given.allFindings()).build();
+            Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
+            List<Finding> ranked = unranked.findings().stream()
+                    .sorted(byRank.thenComparing(Finding::symptom))
+                    .toList();
+            return copy.findings(ranked).build();
+        }
+    }
+}

@@ -1,0 +1,31 @@
+package io.etcdagent.daemon.cluster.view;
+
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.Phase;
+import java.util.Optional;
+
+/**
+ * The agent's last operation according to its checkpoint, used to recognize the agent's own stops and starts.
+ *
+ * @param phase the last phase that was checkpointed
+ * @param stoppedInvocationId the invocation of etcd that it has stopped
+ */
+public record LastOperation(
+        String operationId,
+        OperationKind kind,
+        OperationState state,
+        Phase phase,
+        Optional<String> stoppedInvocationId) {
+
+    /** Returns whether this is a stop for maintenance, and the unit shows no start or failure since. */
+    public boolean explains(Optional<UnitState> unit) {
+        return state == OperationState.RUNNING
+                && kind.isStop()
+                && phase == Phase.STOPPED
+                && unit.map(now -> now.activeState() == UnitState.ActiveState.INACTIVE
+                                || (now.isDown() && now.invocationId().equals(stoppedInvocationId)))
+                        .orElse(true);
+    }
+}

@@ -1,8 +1,0 @@
-/**
- * The one ranked list of what is wrong ({@link Concerns}), and the verdicts and incidents that follow from it. No gate
- * reads it.
- */
-@NullMarked
-package io.etcdagent.daemon.decision.report;
-
-import org.jspecify.annotations.NullMarked;

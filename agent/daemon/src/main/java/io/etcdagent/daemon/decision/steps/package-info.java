@@ -1,8 +1,0 @@
-/**
- * The steps and etcdctl commands that the planner, the gates and the operations share. The {@code spelling} package
- * turns them into command lines.
- */
-@NullMarked
-package io.etcdagent.daemon.decision.steps;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,187 @@
+package io.etcdagent.daemon.health.advice;
+
+import io.etcdagent.daemon.cluster.assessment.Assessment;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Data;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Remedy.Urgency;
+import io.etcdagent.daemon.cluster.steps.Steps;
+import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.view.ConfigItem;
+import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.cluster.view.Quorum;
+import io.etcdagent.daemon.cluster.view.Symptom;
+import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.Step;
+import java.util.List;
+import java.util.Optional;
+
+/** Plans for this host: its faults, the start of its member, and the wait for its agent. */
+final class HostRows extends Rows {
+
+    HostRows(Assessment state, GatePreview gates) {
+        super(state, gates);
+    }
+
+    boolean isOperating() {
+        // A rebuilt cluster inherits that alarm, and its verification waits until the operator has disarmed it.
+        return state.intent() == Intent.OPERATING
+                && !(isServing() && otherVoters().isEmpty() && hasAlarm(Alarm.Type.CORRUPT));
+    }
+
+    Plan fixHost() {
+        return Plan.of(RepairAction.FIX_MANUALLY, state.remedy().orElseThrow().steps());
+    }
+
+    /**
+     * Advises fixing the host, with a replacement as the alternative if etcd cannot create its data directory. The
+     * setting or a mount is then more likely at fault than the data.
+     */
+    Plan fixHostOr(Plan next) {
+        if (next.obstacle().filter(gate -> gate.is(GateId.PREFLIGHT)).isPresent()) {
+            // That gate only repeats the diagnosis.
+            return fixHost()
+                    .or(Step.here("Then ask for the next step", Show.PROGRESS).asSequel());
+        }
+        boolean mayBeElsewhere = next.action() == RepairAction.RECOVER
+                && state.data() == Data.ABSENT
+                && state.settingsInError().contains(ConfigItem.setting("data-dir"));
+        return mayBeElsewhere
+                ? fixHost()
+                        .or(Steps.RECOVER
+                                .withPurpose("Only if its data is lost, replace the member")
+                                .optional())
+                : fixHost().before(next);
+    }
+
+    /**
+     * Returns whether this host or its network is at fault, which replacing the member would not repair. False for a
+     * stopped member that only needs a start, which does no harm.
+     */
+    boolean hasLocalFault() {
+        return state.cluster().localFault().isPresent()
+                && state.cluster().successor().isEmpty()
+                && (state.process() == ProcessState.RUNNING || (!isServing() && needsReplacement()));
+    }
+
+    boolean hasSlowLeader() {
+        return target.slowLeader().isPresent()
+                && !target.observations().stream().allMatch(MemberObservation::isHealthy);
+    }
+
+    Plan fixLocalFault() {
+        // Another agent may have better evidence than this one's failed probe.
+        Finding fault = state.cluster().localFault().orElseThrow();
+        return fix(firstProblem()
+                .filter(first -> first.rank(target).compareTo(fault.rank(target)) < 0 && first.explains(fault, target))
+                .orElse(fault));
+    }
+
+    Plan fixSlowLeader() {
+        return fix(target.slowLeader().orElseThrow());
+    }
+
+    Plan fixFirstProblem() {
+        return fix(firstProblem().orElseThrow());
+    }
+
+    /** Returns whether etcd runs despite a fault in its files or settings, which may also keep the agent out. */
+    boolean runsWithFault() {
+        return gates.unit().filter(UnitState::isActive).isPresent() && hasRemedy(Urgency.BEFORE_RETRY);
+    }
+
+    boolean hasRemedyForUnknownQuorum() {
+        return target.quorum() == Quorum.UNKNOWN && state.remedy().isPresent();
+    }
+
+    Optional<Finding> firstProblem() {
+        return target.findings().stream()
+                .filter(finding -> finding.symptom() != Symptom.DOWN && !finding.is(Symptom.Category.WARNING))
+                .findFirst();
+    }
+
+    boolean needsExamination() {
+        return !state.examined() && !isServing();
+    }
+
+    /** Returns whether etcd is down but could serve with its data. Otherwise even a safe start is not advised. */
+    boolean couldServe() {
+        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
+                && !state.needsNewData()
+                && state.data() != Data.SUSPECT
+                && !hasAlarm(Alarm.Type.CORRUPT);
+    }
+
+    Plan start() {
+        return chooseStart().unlessRefusedBy(gates.start());
+    }
+
+    private Plan chooseStart() {
+        if (state.intent() == Intent.KEEP_RUNNING) {
+            // An interrupted membership change waits for a quorum, which may need this member.
+            return target.quorum() == Quorum.SERVING || state.process() != ProcessState.DOWN
+                    ? await()
+                    : startUnlessRestored(startUnit("To start etcd"));
+        }
+        // The agent operates only on a member whose ID it knows.
+        return startUnlessRestored(
+                state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
+    }
+
+    /**
+     * Advises a start, with a warning if the vote of a restored host could erase writes. A restore of the whole host
+     * also restores the high-water mark, so without a quorum only the operator can know of it.
+     */
+    private Plan startUnlessRestored(Step start) {
+        List<Member> stopped = otherVoters().stream()
+                .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
+                .toList();
+        if (stopped.isEmpty() || !target.couldElectLeaderWithoutWrites()) {
+            return Plan.of(RepairAction.START, start);
+        }
+        return Plan.of(
+                RepairAction.START,
+                start.withPurpose("Unless this host was restored from a snapshot, start the member"),
+                Steps.START
+                        .withPurpose(
+                                "If this host was restored, its vote could erase writes. To start the others first")
+                        .on(hosts(stopped))
+                        .optional());
+    }
+
+    /**
+     * Returns whether a crash-looping etcd without data may bootstrap a new cluster. Only a running peer prevents that,
+     * and a rebuild stops it.
+     */
+    boolean mayBootstrap() {
+        return state.process() == ProcessState.CRASH_LOOP
+                && state.data() == Data.ABSENT
+                && target.quorum() != Quorum.SERVING;
+    }
+
+    Plan stopRestartLoop() {
+        return Plan.of(
+                RepairAction.STOP,
+                Step.here("To stop the restart loop, which could bootstrap an empty cluster", Control.STOP));
+    }
+
+    Plan examine() {
+        Step step = Step.FIND_CAUSE;
+        return Plan.of(
+                RepairAction.DIAGNOSE,
+                state.intent() == Intent.KEEP_STOPPED
+                        ? step.withPurpose("To check whether etcd can be started")
+                        : step);
+    }
+
+    Plan checkUnit() {
+        return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To check the unit", Control.STATUS));
+    }
+}

@@ -1,0 +1,86 @@
+package io.etcdagent.daemon.health.advice;
+
+import io.etcdagent.daemon.cluster.assessment.Assessment;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Data;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.steps.Steps;
+import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.Step;
+import io.etcdagent.protocol.UnlockRequest;
+import java.util.Optional;
+
+/** Plans for a member that is under maintenance, on this host or another. */
+final class MaintenanceRows extends Rows {
+
+    MaintenanceRows(Assessment state, GatePreview gates) {
+        super(state, gates);
+    }
+
+    Optional<Disruption> otherRecord() {
+        return state.disruption().filter(record -> !state.isOwn(record));
+    }
+
+    Plan awaitOtherHost() {
+        Disruption record = otherRecord().orElseThrow();
+        Optional<Member> member =
+                state.otherMembers().stream().filter(record::isFor).findFirst();
+        if (record.isCompletedStop()
+                && member.filter(other -> target.isHealthy(other) && !target.hasLostItsFiles(other))
+                        .isPresent()) {
+            return Plan.of(
+                    RepairAction.START,
+                    Steps.START.withPurpose("Once the work is done").on(record.host()));
+        }
+        Plan plan = Plan.of(
+                RepairAction.DIAGNOSE,
+                Step.FIND_CAUSE.withPurpose(describePurpose(record)).on(record.host()));
+        if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
+                .isPresent()) {
+            return plan;
+        }
+        return plan.or(onTargetHost(UnlockRequest.forceStep(record.operation(), record.host())));
+    }
+
+    /**
+     * Returns whether there is maintenance to attend to. A member that needs new data is replaced instead, unless the
+     * record of a reboot blocks the repair of the others.
+     */
+    boolean isUnderMaintenance() {
+        if (!isServing()) {
+            return state.disruption().isPresent() && state.member().isEmpty();
+        }
+        return (state.disruption().isPresent() || state.intent() != Intent.NONE)
+                && (!state.needsNewData() || (awaitsReboot() && state.data() == Data.ABSENT));
+    }
+
+    private static String describePurpose(Disruption record) {
+        if (record.kind() == OperationKind.REBOOT_LOCK) {
+            return "Wait for the reboot. If the member does not return";
+        }
+        return record.isKeepingMemberDown() ? "To see how to end the maintenance" : "To see its progress";
+    }
+
+    private boolean awaitsReboot() {
+        return state.disruption()
+                .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
+                .isPresent();
+    }
+
+    Plan endMaintenance() {
+        return switch (state.intent()) {
+            case KEEP_STOPPED ->
+                Plan.of(
+                        RepairAction.START,
+                        awaitsReboot() ? Steps.RELEASE_REBOOT_LOCK : Steps.START.withPurpose("To end the maintenance"));
+            case OPERATING, KEEP_RUNNING -> await();
+            case NONE ->
+                await().or(state.disruption()
+                        .map(record -> UnlockRequest.forceStep(record.operation(), record.host()))
+                        .orElseThrow());
+        };
+    }
+}

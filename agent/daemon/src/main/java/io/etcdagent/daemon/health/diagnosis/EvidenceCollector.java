@@ -1,0 +1,201 @@
+package io.etcdagent.daemon.health.diagnosis;
+
+import io.etcdagent.daemon.cluster.assessment.Assessment;
+import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.LastOperation;
+import io.etcdagent.daemon.cluster.view.NodeIdentity;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.StartFailure;
+import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.systemd.LineTail;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+import java.util.stream.Stream;
+
+/** Collects evidence about the local member and diagnoses why it is down or unhealthy. Thread-safe. */
+public final class EvidenceCollector {
+
+    /**
+     * The number of log lines to read. A Go crash prints about 200 lines after its cause, and a rejected peer causes
+     * hundreds of lines per second.
+     */
+    private static final int MAX_LOG_LINES = 2000;
+
+    private final NodeIdentity node;
+    private final EtcdUnit unit;
+    private final Supplier<Optional<LocalMember>> localMember;
+    private final Supplier<Optional<LastOperation>> lastOperation;
+    private final DiskReader diskReader;
+
+    /**
+     * Creates an instance without performing any I/O.
+     *
+     * @param localMember returns etcd's current settings
+     * @param lastOperation returns the latest operation of this agent
+     */
+    public EvidenceCollector(
+            NodeIdentity node,
+            EtcdUnit unit,
+            Supplier<Optional<LocalMember>> localMember,
+            Supplier<Optional<LastOperation>> lastOperation,
+            DiskReader diskReader) {
+        this.node = node;
+        this.unit = unit;
+        this.localMember = localMember;
+        this.lastOperation = lastOperation;
+        this.diskReader = diskReader;
+    }
+
+    /**
+     * Assesses the member. Blocks for a few calls of journalctl and systemctl. If the member is
+     * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
+     */
+    public Assessment assess(HealthObservation observation, Context context) {
+        return FailureMatcher.assess(collect(observation, context), true);
+    }
+
+    /** Returns that assessment with its plan. */
+    Recommendation examine(HealthObservation observation, Context context) {
+        return FailureMatcher.recommend(collect(observation, context), true);
+    }
+
+    /** Like {@link #examine}, but reads neither the disk nor the log, and therefore does not block. */
+    Recommendation recommendUnexamined(HealthObservation observation, Optional<LocalMember> member, Context context) {
+        EtcdLog noLog = new EtcdLog(List.of(), List.of());
+        return FailureMatcher.recommend(
+                new Evidence(
+                        node,
+                        observation,
+                        member,
+                        Optional.empty(),
+                        noLog,
+                        Optional.empty(),
+                        Optional.empty(),
+                        context,
+                        List.of()),
+                false);
+    }
+
+    private Evidence collect(HealthObservation observation, Context context) {
+        List<String> skippedChecks = new ArrayList<>();
+        Optional<LocalMember> member = localMember.get();
+        if (member.isEmpty()) {
+            skippedChecks.add("Cannot determine etcd's settings and data directory. Run: etcd-agent --check-config");
+        }
+        if (observation.unit().isEmpty()) {
+            skippedChecks.add("Cannot read the unit state: " + observation.unitFailureMessage());
+        }
+        UnitState unitState = observation.unit().orElse(null);
+        boolean etcdDown = unitState != null && unitState.mainPid() == 0;
+        EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
+        InvocationLog invocation = log.relevantInvocation();
+        Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
+                ? findChangeAfterExit(invocation, observation.unit().orElseThrow(), member, skippedChecks)
+                : Optional.empty();
+        boolean checkDatabase = mayBeDatabaseCrash(invocation);
+        // That there is no data says nothing about a member that may keep it elsewhere.
+        Optional<DiskEvidence> disk =
+                member.flatMap(config -> Optional.of(diskReader.read(config, etcdDown, checkDatabase))
+                        .filter(found -> !found.data().isAbsent()
+                                || config.settings().dataDirectory().certain()));
+        disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
+        return new Evidence(node, observation, member, disk, log, change, lastOperation.get(), context, skippedChecks);
+    }
+
+    private static boolean mayBeDatabaseCrash(InvocationLog invocation) {
+        return invocation.hasCrashed()
+                && invocation.stage() != InvocationLog.Stage.CONFIGURING
+                && invocation
+                        .exitLine()
+                        .flatMap(line -> FailureCatalog.findLogMatch(line, true))
+                        .filter(match -> match.failure().id() != DiagnosisId.DATABASE_CORRUPT)
+                        .isEmpty();
+    }
+
+    /**
+     * Returns the latest change to the settings, binary or data after etcd exited. Such a change may have fixed the
+     * failure.
+     */
+    private Optional<FileChange> findChangeAfterExit(
+            InvocationLog invocation, UnitState state, Optional<LocalMember> member, List<String> skippedChecks) {
+        // The time of the state is truncated to seconds.
+        Optional<Instant> exitedAt = state.since().map(since -> since.plusSeconds(1));
+        Optional<Instant> failedAt =
+                invocation.exitLine().flatMap(InvocationLog::parseTimestamp).or(() -> exitedAt);
+        List<Path> settingsFiles =
+                new ArrayList<>(member.map(EvidenceCollector::tlsFiles).orElse(List.of()));
+        try {
+            settingsFiles.addAll(unit.settingsFiles());
+        } catch (UnitException e) {
+            skippedChecks.add("Cannot determine whether etcd's settings have changed: " + e.getMessage());
+        }
+        member.flatMap(LocalMember::logFile).ifPresent(settingsFiles::remove);
+        // etcd writes to its data files until the process exits, so compare them with the exit time. In a restart loop,
+        // the next attempt may have changed them since the state was read.
+        return findChangeAfter(failedAt, settingsFiles)
+                .or(() -> findChangeAfter(
+                        exitedAt.filter(time -> !state.isAutoRestarting()),
+                        member.map(DiskReader::dataFiles).orElse(List.of())));
+    }
+
+    private static Optional<FileChange> findChangeAfter(Optional<Instant> cutoff, List<Path> files) {
+        return cutoff.flatMap(
+                time -> FileChange.latest(files).filter(change -> change.time().isAfter(time)));
+    }
+
+    private static List<Path> tlsFiles(LocalMember member) {
+        Stream<Path> keys = Stream.of("key-file", "peer-key-file")
+                .flatMap(name -> member.settings().path(name).stream())
+                .map(SourcedValue::value);
+        return Stream.concat(member.certificateFiles().stream(), keys).toList();
+    }
+
+    /** Reads the journal and, if etcd logs to a file ({@code --log-outputs}), that file. */
+    private EtcdLog readLog(HealthObservation observation, Optional<Path> logFile, List<String> skippedChecks) {
+        List<LogLine> current = new ArrayList<>();
+        List<LogLine> previous = List.of();
+        StartFailure startFailure = StartFailure.NONE;
+        if (logFile.isPresent()) {
+            try {
+                current.addAll(InvocationLog.fromLatest(EtcdLog.parse(LineTail.readFile(logFile.get(), MAX_LOG_LINES)))
+                        .lines());
+            } catch (IOException e) {
+                skippedChecks.add("Cannot read etcd's log file " + logFile.get() + ": " + e);
+            }
+        }
+        try {
+            current.addAll(EtcdLog.parse(unit.invocationLog(MAX_LOG_LINES)));
+            UnitState state = observation.unit().orElse(null);
+            // If the current invocation has already exited, its own log contains the error.
+            if (state != null
+                    && state.isRecentlyAutoRestarted(observation.observedAt())
+                    && (state.mainPid() != 0 || current.isEmpty() || hasNextAttemptBegun(state))) {
+                previous = EtcdLog.previousInvocationLines(unit.logTail(MAX_LOG_LINES));
+            }
+            if (state != null && (state.isDown() || state.isAutoRestarting())) {
+                startFailure = unit.startFailure(state);
+            }
+        } catch (UnitException e) {
+            skippedChecks.add("Cannot read etcd's log: " + e.getMessage());
+        }
+        return new EtcdLog(current, previous, startFailure);
+    }
+
+    /**
+     * Returns whether systemd has started etcd again since the state was read. The log may then be that of the new
+     * attempt, whose first lines would pass for the error of the attempt that has failed.
+     */
+    private boolean hasNextAttemptBegun(UnitState state) throws UnitException {
+        return state.isAutoRestarting() && !unit.state().invocationId().equals(state.invocationId());
+    }
+}

@@ -1,0 +1,116 @@
+package io.etcdagent.daemon.health.diagnosis;
+
+import io.etcdagent.daemon.cluster.assessment.Assessment;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.assessment.DataInspector;
+import io.etcdagent.daemon.cluster.assessment.RebuildSource;
+import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
+import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.Quorum;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.operation.preflight.Preflight;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
+
+/** Collects what the agent knows about its cluster, and has {@link EvidenceCollector} assess this host against it. */
+public final class HostAssessor {
+
+    private final EvidenceCollector collector;
+    private final ClusterAccess cluster;
+    private final OtherClusterDetector otherClusters;
+    private final DataInspector inspector;
+    private final Preflight preflight;
+    private final Supplier<PreflightReport> latestPreflight;
+    private final Supplier<Optional<RebuildSource>> rebuildSource;
+    private final Supplier<Optional<LocalMember>> settings;
+
+    public HostAssessor(
+            EvidenceCollector collector,
+            ClusterAccess cluster,
+            OtherClusterDetector otherClusters,
+            DataInspector inspector,
+            Preflight preflight,
+            Supplier<PreflightReport> latestPreflight,
+            Supplier<Optional<RebuildSource>> rebuildSource,
+            Supplier<Optional<LocalMember>> settings) {
+        this.collector = collector;
+        this.cluster = cluster;
+        this.otherClusters = otherClusters;
+        this.inspector = inspector;
+        this.preflight = preflight;
+        this.latestPreflight = latestPreflight;
+        this.rebuildSource = rebuildSource;
+        this.settings = settings;
+    }
+
+    public Assessment assess(HealthObservation observation, Intent intent) {
+        return collector.assess(observation, readContext(observation, intent));
+    }
+
+    /** Like {@link #assess}, but with the plan. */
+    Recommendation examine(HealthObservation observation, Intent intent) {
+        return collector.examine(observation, readContext(observation, intent));
+    }
+
+    private Context readContext(HealthObservation observation, Intent intent) {
+        ClusterView view = observation.cluster();
+        ClusterView target = view.successor()
+                .filter(successor -> !view.isSplit())
+                .map(successor -> otherClusters.preview(successor.members()))
+                .orElse(view);
+        return new Context(
+                intent,
+                target,
+                inspector.compare(observation, target),
+                preflight.check(target),
+                view.members().equals(target.members()) ? cachedDisruption() : readDisruption(target),
+                target.servingVoters().stream()
+                        .filter(voter -> view.successor().isPresent()
+                                ? otherClusters.refusesPeers(voter)
+                                : view.refusesPeers(voter))
+                        .toList(),
+                target.localMember()
+                        .filter(target::hasForeignAddress)
+                        .filter(otherClusters::acceptsPeers)
+                        .isPresent(),
+                target.quorum() == Quorum.SERVING ? Optional.empty() : rebuildSource.get());
+    }
+
+    /** Plans without reading etcd's data and log. Does not block. See {@code Advisor.nextSteps}. */
+    Recommendation recommendUnexamined(HealthObservation observation, Intent intent, Optional<String> endedOperation) {
+        // That preflight has not judged this host against a successor.
+        PreflightReport report =
+                observation.cluster().successor().isPresent() ? PreflightReport.PASSED : latestPreflight.get();
+        Context context = new Context(
+                intent,
+                observation.cluster(),
+                UniqueWrites.NONE,
+                report,
+                cachedDisruption().filter(record -> !endedOperation.equals(Optional.of(record.operation()))),
+                List.of(),
+                false,
+                Optional.empty());
+        return collector.recommendUnexamined(observation, settings.get(), context);
+    }
+
+    private Optional<Disruption> readDisruption(ClusterView otherCluster) {
+        try {
+            return cluster.disruptionRecordOf(otherCluster).read().map(StoredDisruption::disruption);
+        } catch (CoordinationException e) {
+            // The join's own gate reports a record that cannot be read.
+            return Optional.empty();
+        }
+    }
+
+    private Optional<Disruption> cachedDisruption() {
+        return cluster.sharedState().disruption().state().record().map(StoredDisruption::disruption);
+    }
+}

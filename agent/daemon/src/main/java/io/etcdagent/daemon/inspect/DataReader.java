@@ -1,0 +1,462 @@
+package io.etcdagent.daemon.inspect;
+
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
+import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.KeyPage;
+import io.etcdagent.daemon.etcd.model.LeaseId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.SpaceUsage;
+import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.backend.MvccStore.Change;
+import io.etcdagent.datadir.backend.SnapshotChecksum;
+import io.etcdagent.protocol.Durations;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.InspectLine;
+import io.etcdagent.protocol.InspectLine.InspectHeader;
+import io.etcdagent.protocol.InspectLine.LeaseView;
+import io.etcdagent.protocol.KeyResponse;
+import io.etcdagent.protocol.NextStep;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.OptionalLong;
+import java.util.concurrent.Semaphore;
+import java.util.function.LongSupplier;
+
+/**
+ * Executes data queries and writes the results to an {@link Output}. If an {@link EtcdException} is thrown after the
+ * first write, the output is incomplete.
+ */
+public final class DataReader {
+
+    /**
+     * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
+     * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB
+     * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
+     * negligible memory. A read of the database file holds up to 10 MiB, and counts as two.
+     */
+    private static final int MAX_READS = 3;
+
+    /** The limit for the history of a key. It is collected in memory, so that a slow client cannot hold etcd's snapshot. */
+    private static final int MAX_HISTORY_BYTES = 4 << 20;
+
+    private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+    private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(12);
+    private static final Duration SNAPSHOT_IDLE_TIMEOUT = Duration.ofSeconds(60);
+
+    private static final byte[] NO_RANGE_END = {};
+
+    /** A data query. */
+    public sealed interface Query {
+
+        /** Returns whether the read is serializable, which needs no quorum but may return stale data. */
+        default boolean stale() {
+            return true;
+        }
+    }
+
+    /**
+     * Lists keys.
+     *
+     * @param prefix the key prefix, which may be empty
+     * @param revision the revision to read at, or 0 for the current revision
+     * @param keysOnly whether to omit values and their sizes
+     * @param valueBytes the maximum number of bytes to return per value
+     */
+    @SuppressWarnings("ArrayRecordComponent") // The arrays are never compared or shared.
+    public record KeysQuery(byte[] prefix, long revision, boolean stale, boolean keysOnly, int valueBytes)
+            implements Query {}
+
+    /**
+     * Reads a single key, and writes it as a {@link KeyResponse}. See {@link KeysQuery} for the other parameters.
+     *
+     * @param key a non-empty key
+     */
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
+    public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
+
+    /** Lists the changes to a key that the local member still has. See {@link KeyQuery} for the parameters. */
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
+    public record HistoryQuery(byte[] key, long revision, boolean stale) implements Query {}
+
+    /**
+     * Measures what takes the space. A member without a leader is read as if {@code stale} were set. See {@link
+     * KeysQuery} for the other parameters.
+     *
+     * @param depth the level below the prefix at which to split, or empty to descend to where the bytes are
+     */
+    @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
+    public record PrefixesQuery(byte[] prefix, OptionalInt depth, long revision, boolean stale) implements Query {}
+
+    /**
+     * Lists all leases.
+     *
+     * @param stale whether to return only the lease IDs, which any member can provide. The details are available only
+     *     from the leader
+     */
+    public record LeasesQuery(boolean stale) implements Query {}
+
+    /**
+     * Streams a member's database file, followed by its 32-byte SHA-256.
+     *
+     * @param member the member name or ID, or empty for the local member
+     */
+    public record SnapshotQuery(String member) implements Query {}
+
+    /** Thrown before anything is read when a concurrency limit is reached. */
+    public static final class TooManyReadsException extends Exception {
+
+        private static final long serialVersionUID = 1;
+
+        private TooManyReadsException(String message) {
+            super(message);
+        }
+    }
+
+    /** Resolves a member name or ID. An empty string selects the local member. */
+    public interface MemberFinder {
+
+        /**
+         * Returns a connection to the member.
+         *
+         * @throws EtcdException of kind {@link EtcdException.Kind#NOT_FOUND} if there is no such member
+         */
+        EtcdConnection find(String member) throws EtcdException;
+    }
+
+    /** Locates the local member's database file. */
+    public interface FileFinder {
+
+        /** Returns the file according to etcd's settings, or empty if they are unknown. It may be the wrong one. */
+        Optional<Path> find();
+    }
+
+    /** Judges the size of a database. */
+    public interface SpaceAdvisor {
+
+        /** Returns the local member's quota in bytes, or empty if it has none or it is unknown. Does not block. */
+        OptionalLong quotaBytes();
+
+        /** Returns the steps that the database needs, in order. May wait for a health check. */
+        List<NextStep> spaceSteps(SpaceUsage usage);
+    }
+
+    /** What this host knows of its member's database, besides what etcd's API tells. */
+    public record LocalDatabase(FileFinder file, SpaceAdvisor advisor) {}
+
+    private final EtcdFailover members;
+    private final MemberFinder finder;
+    private final LocalDatabase local;
+    private final KnownDamage damage;
+    private final LongSupplier nanoClock;
+    private final PagePlanner.PageSizes sizes;
+    private final Semaphore readPermits = new Semaphore(MAX_READS);
+
+    /**
+     * Creates a reader.
+     *
+     * @param members the members to read from, local member first
+     */
+    public DataReader(EtcdFailover members, MemberFinder finder, LocalDatabase local, LongSupplier nanoClock) {
+        this(members, finder, local, nanoClock, PagePlanner.PageSizes.DEFAULT);
+    }
+
+    DataReader(
+            EtcdFailover members,
+            MemberFinder finder,
+            LocalDatabase local,
+            LongSupplier nanoClock,
+            PagePlanner.PageSizes sizes) {
+        this.members = members;
+        this.finder = finder;
+        this.local = local;
+        this.damage = new KnownDamage(local.file());
+        this.nanoClock = nanoClock;
+        this.sizes = sizes;
+    }
+
+    public void execute(Query query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        if (query instanceof KeysQuery keys) {
+            keys(keys, output);
+        } else if (query instanceof KeyQuery key) {
+            key(key, output);
+        } else if (query instanceof HistoryQuery history) {
+            history(history, output);
+        } else if (query instanceof PrefixesQuery prefixes) {
+            prefixes(prefixes, output);
+        } else if (query instanceof LeasesQuery leases) {
+            leases(leases.stale(), output);
+
+        } else if (query instanceof SnapshotQuery snapshot) {
+            snapshot(snapshot.member(), output);
+        }
+    }
+
+    void keys(KeysQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        PageRequest range = prefixRange(query.prefix(), query.revision(), query.stale(), query.keysOnly());
+        runScanner(openerOf(range, output), range, output, (scanner, lines) -> {
+            lines.writeHeader(scanner.header());
+            lines.writeTrailer(scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
+        });
+    }
+
+    void key(KeyQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), false);
+        runScanner(openerOf(request, output), request, output, (scanner, lines) -> {
+            // Nothing is written before the result is known, so that a failure still gets an error status.
+            InspectHeader header = scanner.header();
+            if (scanner.scan((key, hasValue) -> lines.writeKeyResponse(header, key, hasValue, query.valueBytes()))
+                    == 0) {
+                lines.writeLine(new KeyResponse(header, null));
+                lines.flush();
+            }
+        });
+    }
+
+    /**
+     * Reads the history from the local member's file. etcd's API has it only as a watch, which does not say when the
+     * past ends. The read of the key comes first, because it fixes the revision and checks the permission.
+     */
+    void history(HistoryQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        damage.requireNone();
+        PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), true);
+        runScanner(openerOf(request, output), request, output, (scanner, lines) -> {
+            if (!isLocal(scanner.member())) {
+                throw new EtcdException(
+                        EtcdException.Kind.UNREACHABLE,
+                        "the history is read from the local member, which is not available");
+            }
+            // A read of the file counts as two.
+            runWithPermit(() -> {
+                InspectHeader header = scanner.header();
+                lines.writeHeader(header);
+                List<Change> changes = readHistory(scanner.member(), query.key(), header.revision());
+                for (Change change : changes) {
+                    lines.writeEvent(change);
+                }
+                lines.writeTrailer(changes.size());
+            });
+        });
+    }
+
+    private List<Change> readHistory(EtcdConnection member, byte[] key, long revision) throws EtcdException {
+        Duration timeout = HeldSnapshot.timeoutFor(member.status(CALL_TIMEOUT).dbSize());
+        Deadline deadline = Deadline.after(timeout, nanoClock);
+        Runnable checkDeadline = () -> {
+            if (deadline.isExpired()) {
+                throw new HeldSnapshot.AbortedException();
+            }
+        };
+        try {
+            return HeldSnapshot.read(
+                            member,
+                            local.file().find(),
+                            timeout,
+                            store -> store.boundedHistory(revision, key, MAX_HISTORY_BYTES, checkDeadline))
+                    .orElseThrow(() -> new EtcdException(
+                            EtcdException.Kind.TOO_LARGE,
+                            "The history of this key exceeds the agent's limit of " + FileSize.format(MAX_HISTORY_BYTES)
+                                    + "."));
+        } catch (HeldSnapshot.DamageException e) {
+            throw damage.add(FileErrors.describe(e));
+        } catch (HeldSnapshot.AbortedException e) {
+            throw new EtcdException(
+                    EtcdException.Kind.TOO_LARGE,
+                    "The database file was not read within " + Durations.format(timeout) + ".");
+        } catch (IOException e) {
+            throw new EtcdException(EtcdException.Kind.REFUSED, FileErrors.describe(e));
+        }
+    }
+
+    void prefixes(PrefixesQuery query, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        // Unlike the keys, the sizes are this member's own, so no other member can answer in its place.
+        damage.requireNone();
+        PageRequest range = prefixRange(query.prefix(), query.revision(), true, false);
+        // A member without a leader is read anyway, because the sizes are also needed during an outage.
+        EtcdFailover.Call<KeyScanner> opener = (member, timeout) -> {
+            boolean stale = query.stale() || member.status(timeout).leader().isNone();
+            return openerOf(prefixRange(query.prefix(), query.revision(), stale, false), output)
+                    .apply(member, timeout);
+        };
+        runScanner(opener, range, output, (scanner, lines) -> {
+            MemberStatus status = scanner.member().status(CALL_TIMEOUT);
+            lines.writeHeader(scanner.header());
+            UsageReader usage = new UsageReader(query, scanner, status, local, output, lines, nanoClock);
+            if (!isLocal(scanner.member())) {
+                usage.readApi("the local member is not available, so "
+                        + scanner.member().endpoint() + " was read");
+            } else if (!readPermits.tryAcquire()) {
+                usage.readApi("the agent is busy with other reads");
+            } else {
+                try {
+                    usage.readFile(damage);
+                } finally {
+                    readPermits.release();
+                }
+            }
+        });
+    }
+
+    void leases(boolean stale, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(() -> {
+            EtcdConnection member = members.call(FIRST_PAGE_TIMEOUT, (candidate, timeout) -> {
+                if (!stale) {
+                    candidate.linearizableRead(timeout);
+                }
+                return candidate;
+            });
+            List<LeaseId> leases = member.leases(CALL_TIMEOUT);
+            MemberStatus status = member.status(CALL_TIMEOUT);
+            JsonLinesWriter lines = new JsonLinesWriter(output);
+            lines.writeHeader(new InspectHeader(
+                    status.clusterId().hex(), status.memberId().hex(), 0, stale));
+            long written = 0;
+            for (LeaseId lease : leases) {
+                try {
+                    if (stale) {
+                        lines.writeLine(InspectLine.of(new LeaseView(
+                                lease.hex(), null, null, null, "details are only available from the leader")));
+                    } else {
+                        write(member.lease(lease, CALL_TIMEOUT), lines);
+                    }
+                    lines.flush();
+                    written++;
+                } catch (EtcdException e) {
+                    if (e.kind() != EtcdException.Kind.NOT_FOUND) {
+                        throw e;
+                    }
+                    // The lease expired after it was listed.
+                }
+            }
+            lines.writeTrailer(written);
+        });
+    }
+
+    private static void write(LeaseInfo lease, JsonLinesWriter lines) throws ClientDisconnectedException {
+        if (lease.keysIncluded()) {
+            lines.writeLease(lease);
+        } else {
+            lines.writeLine(InspectLine.of(new LeaseView(
+                    lease.id().hex(),
+                    lease.granted().toSeconds(),
+                    lease.remaining().toSeconds(),
+                    null,
+                    "too many keys to list")));
+        }
+    }
+
+    void snapshot(String member, Output output)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(() -> {
+            try {
+                finder.find(member).snapshot(new SnapshotForwarder(output), SNAPSHOT_TIMEOUT, SNAPSHOT_IDLE_TIMEOUT);
+            } catch (ClientDisconnectedException e) {
+                throw e;
+            } catch (IOException e) {
+                throw new UncheckedIOException("Unexpected I/O error while forwarding a snapshot", e);
+            }
+        });
+    }
+
+    /** Forwards a snapshot, and sets the content length before the first chunk. */
+    private static final class SnapshotForwarder implements SnapshotReceiver {
+
+        private final Output output;
+        private boolean lengthSent;
+
+        SnapshotForwarder(Output output) {
+            this.output = output;
+        }
+
+        @Override
+        public void accept(ByteBuffer bytes, long remaining) throws ClientDisconnectedException {
+            if (!lengthSent) {
+                // etcd does not include the checksum in the remaining bytes.
+                output.setContentLength(bytes.remaining() + remaining + SnapshotChecksum.BYTES);
+                lengthSent = true;
+            }
+            byte[] chunk = new byte[bytes.remaining()];
+            bytes.get(chunk);
+            output.write(chunk, 0, chunk.length);
+        }
+    }
+
+    /** A read that holds memory while it runs. */
+    private interface ReadTask {
+        void run() throws EtcdException, ClientDisconnectedException, TooManyReadsException;
+    }
+
+    private void runWithPermit(ReadTask task) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        if (!readPermits.tryAcquire()) {
+            throw new TooManyReadsException("Too many concurrent data reads (limit: " + MAX_READS + ").");
+        }
+        try {
+            task.run();
+        } finally {
+            readPermits.release();
+        }
+    }
+
+    private static PageRequest prefixRange(byte[] prefix, long revision, boolean stale, boolean keysOnly) {
+        byte[] from = prefix.length == 0 ? PagePlanner.ZERO : prefix;
+        return new PageRequest(from, KeyPage.prefixEnd(prefix), 0, revision, stale, keysOnly);
+    }
+
+    private EtcdFailover.Call<KeyScanner> openerOf(PageRequest range, Output output) {
+        return (member, timeout) -> {
+            if (isLocal(member)) {
+                damage.requireNone();
+            }
+            return KeyScanner.open(member, range, sizes, output, timeout);
+        };
+    }
+
+    private boolean isLocal(EtcdConnection member) throws EtcdException {
+        return member.endpoint().equals(finder.find("").endpoint());
+    }
+
+    /** Writes a whole response from an open scanner. */
+    private interface ResponseWriter {
+        void write(KeyScanner scanner, JsonLinesWriter lines)
+                throws EtcdException, ClientDisconnectedException, TooManyReadsException;
+    }
+
+    private void runScanner(
+            EtcdFailover.Call<KeyScanner> opener, PageRequest range, Output output, ResponseWriter writer)
+            throws EtcdException, ClientDisconnectedException, TooManyReadsException {
+        runWithPermit(() -> {
+            JsonLinesWriter lines = new JsonLinesWriter(output);
+            try {
+                writer.write(members.call(FIRST_PAGE_TIMEOUT, opener), lines);
+            } catch (EtcdException e) {
+                // Flush, so that the problem line follows everything written so far.
+                lines.flush();
+                throw e.kind() == EtcdException.Kind.COMPACTED ? withOldestRevision(e, range.from()) : e;
+            }
+        });
+    }
+
+    /** Adds the oldest available revision to the exception, provided that the user may watch the keys. */
+    private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
+        try {
+            return compacted.withOldestRevision(
+                    members.call(CALL_TIMEOUT, (member, timeout) -> member.oldestRevision(prefix, timeout)));
+        } catch (EtcdException e) {
+            return compacted;
+        }
+    }
+}

@@ -1,8 +1,0 @@
-/**
- * What is known about the cluster at one moment, around {@code ClusterView}, and the answers that follow from it. The
- * measuring is in the packages beside this one.
- */
-@NullMarked
-package io.etcdagent.daemon.observation.cluster;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * Finds what only a series of health checks shows: long absences, repeated exits and elections, and data that differs.
- * A single check belongs in {@code observation.probe}.
- */
-@NullMarked
-package io.etcdagent.daemon.observation.history;
-
-import org.jspecify.annotations.NullMarked;

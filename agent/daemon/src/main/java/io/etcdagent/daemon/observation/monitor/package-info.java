@@ -1,7 +1,0 @@
-/**
- * Runs the periodic health check, and keeps its result. It gives no advice.
- */
-@NullMarked
-package io.etcdagent.daemon.observation.monitor;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,7 +1,0 @@
-/**
- * Finds the members, and any other cluster at their addresses, and queries them. The result is one {@code ClusterView}.
- */
-@NullMarked
-package io.etcdagent.daemon.observation.probe;
-
-import org.jspecify.annotations.NullMarked;

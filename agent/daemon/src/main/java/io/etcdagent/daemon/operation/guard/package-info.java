@@ -1,8 +1,0 @@
-/**
- * Decides when another program's restart or reboot may stop etcd. systemd carries out that job, so nothing here stops
- * or starts etcd.
- */
-@NullMarked
-package io.etcdagent.daemon.operation.guard;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,8 +1,0 @@
-/**
- * Operations that shrink etcd's database file without stopping etcd. {@link DefragmentOperation} does so for the local
- * member, and {@link ClearAlarmOperation} for a cluster with a NOSPACE alarm.
- */
-@NullMarked
-package io.etcdagent.daemon.operation.maintenance;
-
-import org.jspecify.annotations.NullMarked;

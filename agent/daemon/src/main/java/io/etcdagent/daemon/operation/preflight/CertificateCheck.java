@@ -1,0 +1,228 @@
+package io.etcdagent.daemon.operation.preflight;
+
+import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.daemon.etcd.tls.CertificateInfo;
+import io.etcdagent.daemon.host.certificates.AgentPem;
+import io.etcdagent.daemon.host.files.Fingerprint;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
+import io.etcdagent.protocol.tls.KeyManagers;
+import io.etcdagent.protocol.tls.TlsFilesException;
+import java.net.URI;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.cert.CertPathBuilder;
+import java.security.cert.CertStore;
+import java.security.cert.CollectionCertStoreParameters;
+import java.security.cert.PKIXBuilderParameters;
+import java.security.cert.TrustAnchor;
+import java.security.cert.X509CertSelector;
+import java.security.cert.X509Certificate;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Date;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/**
+ * Checks the member's TLS files. Established connections outlive their certificates, so a member with an invalid
+ * certificate appears healthy until it restarts and fails to rejoin. Not thread-safe.
+ */
+final class CertificateCheck {
+
+    private static final String RENEW_REMEDY = "Issue a new certificate, which etcd loads without a restart";
+
+    private final Optional<Path> agentCa;
+    private final Predicate<Path> isHidden;
+    private final ResultCache<List<PreflightFinding>> cache = new ResultCache<>(List::isEmpty);
+
+    /**
+     * Creates the check.
+     *
+     * @param agentCa the CA file that the agent uses to verify its member, which may differ from the one that etcd
+     *     trusts
+     */
+    CertificateCheck(Optional<Path> agentCa, Predicate<Path> isHidden) {
+        this.agentCa = agentCa;
+        this.isHidden = isHidden;
+    }
+
+    /** Returns the TLS files that the settings refer to. */
+    static List<Path> files(EtcdSettings settings) {
+        return settings.names().stream()
+                .filter(name -> name.matches(".*(cert|key|ca)-file"))
+                .flatMap(name -> settings.path(name).map(SourcedValue::value).stream())
+                .distinct()
+                .toList();
+    }
+
+    List<PreflightFinding> check(EtcdSettings settings, Instant now) {
+        // Signature verification is expensive, and one restart runs this check several times.
+        Object cacheKey = List.of(
+                settings.names().stream().map(settings::get).toList(),
+                Stream.concat(files(settings).stream(), agentCa.stream())
+                        .map(file -> List.of(
+                                Fingerprint.of(file),
+                                CertificateFile.read(file).certificates().stream()
+                                        .map(info -> isValid(info, now))
+                                        .toList()))
+                        .toList());
+        return cache.get(
+                cacheKey,
+                () -> inspect(settings, now).stream()
+                        .map(finding -> finding.concerning(finding.findConcerned(settings)))
+                        .toList());
+    }
+
+    private List<PreflightFinding> inspect(EtcdSettings settings, Instant now) {
+        List<PreflightFinding> findings = new ArrayList<>();
+        if (usesTls(settings, "listen-client-urls")) {
+            // etcd does not load the agent's CA file, so an error in it says nothing about the next start.
+            Optional<Path> usableAgentCa =
+                    agentCa.filter(ca -> CertificateFile.read(ca).first().isPresent());
+            List<Path> authorities = Stream.concat(file(settings, "trusted-ca-file").stream(), usableAgentCa.stream())
+                    .distinct()
+                    .toList();
+            checkPair(settings, "", authorities, now, findings);
+        }
+        List<Path> peerAuthorities =
+                file(settings, "peer-trusted-ca-file").stream().toList();
+        if (usesTls(settings, "listen-peer-urls")) {
+            Optional<CertificateFile> server = checkPair(settings, "peer-", peerAuthorities, now, findings);
+            Optional<CertificateFile> client = settings.isSet("peer-client-cert-file")
+                    ? checkPair(settings, "peer-client-", peerAuthorities, now, findings)
+                    : server;
+            server.ifPresent(certificate -> checkPeerServer(settings, certificate, findings));
+            if (client.isPresent()
+                    && !peerAuthorities.isEmpty()
+                    && !client.get().first().orElseThrow().clientAuthentication()) {
+                findings.add(invalidCertificate(
+                                "The peer certificate " + client.get().file()
+                                        + " lacks the extended key usage clientAuth, so the other members would reject it.",
+                                RENEW_REMEDY)
+                        .concerningFiles(List.of(client.get().file())));
+            }
+        }
+        return findings;
+    }
+
+    private static void checkPeerServer(
+            EtcdSettings settings, CertificateFile certificate, List<PreflightFinding> findings) {
+        CertificateInfo info = certificate.first().orElseThrow();
+        if (!info.serverAuthentication()) {
+            findings.add(invalidCertificate(
+                            "The peer certificate " + certificate.file()
+                                    + " lacks the extended key usage serverAuth, so the other members would reject it.",
+                            RENEW_REMEDY)
+                    .concerningFiles(List.of(certificate.file())));
+        }
+        // With DNS discovery, the members verify the domain instead of the peer URL's host.
+        if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
+            return;
+        }
+        for (URI url : settings.urls("initial-advertise-peer-urls").value()) {
+            if (url.getScheme().equals("https") && !info.matchesHost(UrlHost.of(url))) {
+                findings.add(invalidCertificate(
+                                "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
+                                        + " but not for the peer URL " + url + ".",
+                                "Reissue it with " + UrlHost.of(url) + " as a subject alternative name")
+                        .concerningFiles(List.of(certificate.file()))
+                        .concerning(List.of("initial-advertise-peer-urls")));
+            }
+        }
+    }
+
+    /** Checks a certificate and its key. Returns the certificate if both are set and readable. */
+    private Optional<CertificateFile> checkPair(
+            EtcdSettings settings,
+            String prefix,
+            List<Path> authorities,
+            Instant now,
+            List<PreflightFinding> findings) {
+        Optional<Path> path = file(settings, prefix + "cert-file");
+        Optional<Path> key = file(settings, prefix + "key-file");
+        if (path.isEmpty() || key.isEmpty()) {
+            // Unless a file is hidden, etcd either generates a certificate (auto-tls) or rejects the settings.
+            return Optional.empty();
+        }
+        try {
+            KeyManagers.read(AgentPem.of(path.get()), AgentPem.of(key.get()));
+            List<X509Certificate> chain = AgentPem.of(path.get()).certificates();
+            CertificateFile certificate = CertificateFile.read(path.get());
+            Optional<CertificateInfo> info = certificate.first();
+            boolean trusted = authorities.isEmpty() || isTrusted(chain, authorities, now);
+            if (info.isPresent() && !isValid(info.get(), now)) {
+                findings.add(invalidCertificate(
+                                "The certificate " + path.get() + " is only valid from "
+                                        + info.get().notBefore() + " to "
+                                        + info.get().notAfter() + ".",
+                                RENEW_REMEDY)
+                        .concerningFiles(List.of(path.get())));
+            } else if (!trusted) {
+                findings.add(invalidCertificate(
+                                "The certificate " + path.get() + " does not chain to a valid CA in "
+                                        + authorities.get(0) + ".",
+                                "If " + authorities.get(0)
+                                        + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA")
+                        .concerningFiles(List.of(path.get(), authorities.get(0))));
+            }
+            return info.map(ignored -> certificate);
+        } catch (TlsFilesException e) {
+            findings.add(new PreflightFinding(
+                            Kind.SETTINGS_REJECTED,
+                            "Cannot load a TLS file: " + e.getMessage() + ".",
+                            "Correct the file or the setting that refers to it")
+                    .concerningFiles(e.files()));
+            return Optional.empty();
+        }
+    }
+
+    private static boolean isTrusted(List<X509Certificate> chain, List<Path> authorities, Instant now)
+            throws TlsFilesException {
+        List<X509Certificate> roots = new ArrayList<>();
+        for (Path file : authorities) {
+            roots.addAll(AgentPem.of(file).certificates());
+        }
+        // Unlike the JDK, Go also checks the validity period of the root.
+        roots.removeIf(root -> now.isBefore(root.getNotBefore().toInstant())
+                || now.isAfter(root.getNotAfter().toInstant()));
+        if (roots.contains(chain.get(0))) {
+            return true;
+        }
+        try {
+            X509CertSelector target = new X509CertSelector();
+            target.setCertificate(chain.get(0));
+            PKIXBuilderParameters parameters = new PKIXBuilderParameters(
+                    roots.stream().map(root -> new TrustAnchor(root, null)).collect(Collectors.toSet()), target);
+            parameters.setRevocationEnabled(false);
+            parameters.setDate(Date.from(now));
+            parameters.addCertStore(CertStore.getInstance("Collection", new CollectionCertStoreParameters(chain)));
+            CertPathBuilder.getInstance("PKIX").build(parameters);
+            return true;
+        } catch (GeneralSecurityException e) {
+            return false;
+        }
+    }
+
+    private static boolean isValid(CertificateInfo info, Instant now) {
+        return !now.isBefore(info.notBefore()) && !now.isAfter(info.notAfter());
+    }
+
+    private static boolean usesTls(EtcdSettings settings, String name) {
+        return settings.urls(name).value().stream()
+                .anyMatch(url -> url.getScheme().equals("https"));
+    }
+
+    private Optional<Path> file(EtcdSettings settings, String name) {
+        return settings.path(name).map(SourcedValue::value).filter(isHidden.negate());
+    }
+
+    private static PreflightFinding invalidCertificate(String message, String remedy) {
+        return new PreflightFinding(Kind.INVALID_CERTIFICATE, message, remedy);
+    }
+}

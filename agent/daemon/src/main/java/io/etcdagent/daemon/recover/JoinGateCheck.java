@@ -1,0 +1,263 @@
+package io.etcdagent.daemon.recover;
+
+import io.etcdagent.daemon.cluster.assessment.DataContents;
+import io.etcdagent.daemon.cluster.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.ClusterView.OtherCluster;
+import io.etcdagent.daemon.cluster.view.ConfiguredMember;
+import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.GateStage;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.gates.PreflightGate;
+import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
+import io.etcdagent.daemon.recover.JoinGates.HostState;
+import io.etcdagent.daemon.recover.JoinGates.JoinContext;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import java.net.URI;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
+import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
+
+/**
+ * Evaluates the gates of one join. The cluster is observed through the request's endpoint, so the result does not
+ * depend on whether the agent has switched to that cluster. Not thread-safe.
+ */
+final class JoinGateCheck {
+
+    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
+
+    /**
+     * The result of one evaluation.
+     *
+     * @param cluster the cluster to join, or empty if it could not be observed
+     * @param replaced the member that the join would replace
+     * @param alreadyJoined whether this host's member is serving as a voter of that cluster
+     */
+    record Evaluation(
+            HostState host,
+            List<GateView> gates,
+            Optional<ClusterView> cluster,
+            Optional<ReplacedMember> replaced,
+            boolean alreadyJoined) {
+
+        private static Evaluation refused(HostState host, GateView gate) {
+            return new Evaluation(host, List.of(gate), Optional.empty(), Optional.empty(), false);
+        }
+    }
+
+    /** The results of the checks that take too long to repeat just before the point of no return. */
+    private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, GateView preflight) {}
+
+    private final LocalEtcd localEtcd;
+    private final EtcdConnections connections;
+    private final OperationServices services;
+    private final ReplacementServices replacement;
+
+    /** The confirmed cluster ID or, if the request specifies none, the ID that the endpoint first reported. */
+    private @Nullable String expectedClusterId;
+
+    private @Nullable SlowChecks slowChecks;
+    private @Nullable DataVerdict verdict;
+    private @Nullable Evaluation latest;
+
+    JoinGateCheck(OperationServices services, ReplacementServices replacement) {
+        this.localEtcd = services.localEtcd();
+        this.connections = services.connections();
+        this.services = services;
+        this.replacement = replacement;
+    }
+
+    /**
+     * Returns whether the old data is known to be redundant. Positions in another cluster's log are good enough to move
+     * its data aside, but not to suggest deleting it.
+     */
+    boolean isDataRedundant() {
+        DataContents data = latest().host().data();
+        boolean foreign = latest().cluster().filter(data.owner()::isForeignTo).isPresent();
+        return verdict != null
+                && verdict.isRedundant()
+                && (!foreign
+                        || data.database().filter(DataContents.Database::unused).isPresent());
+    }
+
+    /** Returns the result of the latest evaluation. */
+    Evaluation latest() {
+        return Objects.requireNonNull(latest, "The gates have not been evaluated");
+    }
+
+    Evaluation evaluate(GateStage stage) {
+        if (!stage.holdsLock()) {
+            replacement.otherClusters().scan();
+        } else if (!stage.recordWritten()) {
+            // Repeat the slow checks, because acquiring the lock may have taken a long time.
+            slowChecks = null;
+        }
+        OperationRequest request = stage.request();
+        URI endpoint = URI.create(Objects.requireNonNull(request.endpoint()));
+        HostState host = new HostState(
+                services.observer().observe(),
+                localEtcd.configuredMember().orElseThrow(),
+                replacement.stagingEtcd().check(),
+                slowChecks == null
+                        ? replacement.inspector().read()
+                        : latest().host().data(),
+                localEtcd.spelling());
+        try {
+            ClusterView cluster = observeCluster(request, endpoint, host);
+            latest = evaluate(stage, endpoint, host, cluster);
+        } catch (UnusableEndpointException e) {
+            latest = Evaluation.refused(host, e.gate);
+        }
+        return latest;
+    }
+
+    private Evaluation evaluate(GateStage stage, URI endpoint, HostState host, ClusterView cluster) {
+        OperationRequest request = stage.request();
+        Optional<String> replace = Optional.ofNullable(request.member());
+        Optional<Member> replaced = JoinGates.findReplaced(cluster, replace, host.configuredMember());
+        ConfiguredMember local = host.configuredMember();
+        LocalNode node = new LocalNode(
+                cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), localEtcd.host());
+        // Nobody else would remove the record of a dead member or of this host's superseded replacement.
+        RecordState record = GateCheck.readRecord(
+                stage,
+                stage.holdsLock()
+                        ? services.coordination().record()
+                        : replacement.recordOf().apply(cluster),
+                disruption -> node.isOriginOf(disruption)
+                        || replaced.filter(member -> member.id().hex().equals(disruption.memberId()))
+                                .isPresent());
+        if (slowChecks == null || verdict == null) {
+            UniqueWrites writes = replacement.inspector().compare(host.observation(), cluster);
+            verdict =
+                    verdict == null ? new DataVerdict(writes, findDoubt(host, cluster, replaced)) : verdict.and(writes);
+            slowChecks = new SlowChecks(
+                    findPermissionError(endpoint),
+                    replacement.peerCheck().checkOutbound(cluster, host.isEtcdDown()),
+                    PreflightGate.checkReplacement(
+                            replacement.preflight().check(cluster),
+                            OperationKind.JOIN,
+                            stage.overrides(),
+                            localEtcd.spelling()));
+        }
+        long maxDbSize = cluster.maxDbSize();
+        List<GateView> gates = new ArrayList<>(JoinGates.check(
+                new JoinContext(
+                        host,
+                        cluster,
+                        replace,
+                        record,
+                        slowChecks.permissionError(),
+                        slowChecks.peerErrors(),
+                        replacement.memberData().check(maxDbSize)),
+                Optional.of(stage).filter(GateStage::holdsLock).map(services.gates()::readLock),
+                stage.overrides()));
+        gates.add(slowChecks.preflight());
+        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        gates.add(verdict.check(local, gates, request));
+        return new Evaluation(
+                host,
+                gates,
+                Optional.of(cluster),
+                replaced.map(member ->
+                        new ReplacedMember(member.id().hex(), member.label(), member.hostName(), /* live= */ false)),
+                replaced.isEmpty()
+                        && host.servesIn(cluster)
+                        && host.observation()
+                                .cluster()
+                                .localMember()
+                                .filter(member ->
+                                        !member.learner() && member.name().equals(local.name()))
+                                .isPresent());
+    }
+
+    /** Returns why the member may not need replacing, which is possible only if its own data is on this host. */
+    private Optional<String> findDoubt(HostState host, ClusterView cluster, Optional<Member> removed) {
+        boolean hasOwnData =
+                removed.isPresent() && removed.equals(host.data().owner().findOwner(cluster));
+        return hasOwnData && !host.data().isStandalone()
+                ? DataVerdict.findDoubt(services.advisor().assess(host.observation()))
+                : Optional.empty();
+    }
+
+    /** Thrown if the endpoint is unreachable or does not belong to the cluster to join. */
+    private static final class UnusableEndpointException extends Exception {
+
+        private static final long serialVersionUID = 1;
+
+        private final transient GateView gate;
+
+        UnusableEndpointException(GateView gate) {
+            super(gate.evidence());
+            this.gate = gate;
+        }
+    }
+
+    private ClusterView observeCluster(OperationRequest request, URI endpoint, HostState host)
+            throws UnusableEndpointException {
+        ClusterView currentCluster = host.observation().cluster();
+        refuseIfServingOtherCluster(currentCluster, endpoint);
+        MemberList list;
+        try {
+            connections.get(endpoint).linearizableRead(CALL_TIMEOUT);
+            list = connections.get(endpoint).members(CALL_TIMEOUT);
+        } catch (EtcdException e) {
+            throw new UnusableEndpointException(JoinGates.unreachable(host, e.getMessage()));
+        }
+        if (expectedClusterId == null) {
+            expectedClusterId = Objects.requireNonNullElse(
+                    request.cluster(), list.clusterId().hex());
+        }
+        if (!expectedClusterId.equals(list.clusterId().hex())) {
+            throw new UnusableEndpointException(
+                    JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId(), localEtcd.spelling()));
+        }
+        return host.asJoinTarget(replacement.otherClusters().preview(list));
+    }
+
+    /**
+     * Refuses an unknown endpoint while the local member serves in a cluster with several voters, so that a caller
+     * cannot make its agent send the etcd password to an arbitrary address.
+     */
+    private void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
+            throws UnusableEndpointException {
+        Member local =
+                currentCluster.localMember().filter(currentCluster::isServing).orElse(null);
+        MemberList list = currentCluster.members().orElse(null);
+        if (local != null
+                && list != null
+                && list.voters().size() > 1
+                && currentCluster.otherClusters().stream()
+                        .noneMatch(other -> other.endpoint().equals(endpoint))
+                && Stream.concat(
+                                Stream.of(list),
+                                currentCluster.otherClusters().stream().map(OtherCluster::members))
+                        .flatMap(known -> known.members().stream())
+                        .noneMatch(member -> member.clientUrls().contains(endpoint))) {
+            throw new UnusableEndpointException(JoinGates.servingMember(local, list, localEtcd.spelling()));
+        }
+    }
+
+    /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */
+    private Optional<String> findPermissionError(URI endpoint) {
+        try {
+            connections.get(endpoint).users(CALL_TIMEOUT);
+            return Optional.empty();
+        } catch (EtcdException e) {
+            return Optional.of(e.getMessage());
+        }
+    }
+}

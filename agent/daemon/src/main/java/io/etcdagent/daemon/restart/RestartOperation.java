@@ -1,0 +1,78 @@
+package io.etcdagent.daemon.restart;
+
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.SafeStop;
+import io.etcdagent.daemon.operation.preflight.PendingRestart;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.Step;
+import java.util.Optional;
+
+/** Stops etcd, starts it, and waits until the member is healthy. */
+public final class RestartOperation extends Operation {
+
+    public RestartOperation(OperationRun run, OperationServices services) {
+        super(run, services);
+    }
+
+    @Override
+    public OperationResult run() throws InterruptedException {
+        Optional<OperationResult> earlyResult = findEarlyResult();
+        if (earlyResult.isPresent()) {
+            return earlyResult.get();
+        }
+        try {
+            stop.prepare();
+            stop.armRescueTimer(SafeStop.MAX_STOP_DELAY);
+            run.enterPhase(Phase.STOP, "stopping etcd");
+            stop.recheckAndCommit();
+            // Past the point of no return: etcd is started again even if the stop fails.
+            Optional<String> failure = stop.stopEtcd();
+            return lifecycle.startAndVerify(run, failure.orElse(null));
+        } catch (OperationAbortedException e) {
+            return run.undo(e);
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    @Override
+    public OperationResult dryRun() {
+        return findEarlyResult().orElseGet(super::dryRun);
+    }
+
+    /**
+     * Returns a result if a conditional restart is unnecessary or its condition cannot be checked, or empty if the
+     * restart should proceed.
+     */
+    private Optional<OperationResult> findEarlyResult() {
+        if (!run.request().ifRequired()) {
+            return Optional.empty();
+        }
+        PendingRestart pending = localEtcd.checkPendingRestart();
+        if (pending.need() == PendingRestart.Need.REQUIRED) {
+            run.reportProgress(pending.describe());
+            return Optional.empty();
+        }
+        return Optional.of(pending.error()
+                .map(error -> OperationAbortedException.failed(
+                                withWayOut(error).asCauseOf("Cannot determine whether a restart is required."))
+                        .toResult(OperationKind.RESTART))
+                .orElseGet(() -> skipped(pending.describe())));
+    }
+
+    private static OperationResult skipped(String reason) {
+        return OperationResult.skipped(Notice.of("Restart skipped. " + OperationKind.RESTART.noChangeMessage())
+                .withDetail(reason));
+    }
+
+    private Notice withWayOut(Notice error) {
+        return error.next().isEmpty() ? error.withNext(spell(Step.here("To restart anyway", Operate.RESTART))) : error;
+    }
+}

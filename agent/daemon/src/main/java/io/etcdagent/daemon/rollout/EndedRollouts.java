@@ -1,0 +1,59 @@
+package io.etcdagent.daemon.rollout;
+
+import io.etcdagent.daemon.host.files.AtomicFile;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Tracks the IDs of the rollouts that have ended. The IDs are stored outside etcd, because restoring a snapshot can
+ * make an ended rollout appear active again. Not thread-safe.
+ */
+public final class EndedRollouts {
+
+    private static final Logger log = LoggerFactory.getLogger(EndedRollouts.class);
+    private static final int MAX_IDS = 100;
+
+    private final Optional<AtomicFile> file;
+    private final List<String> ids = new ArrayList<>();
+
+    /**
+     * Loads the IDs.
+     *
+     * @param file the file with one ID per line, or empty to keep the IDs in memory only
+     */
+    public EndedRollouts(Optional<AtomicFile> file) {
+        this.file = file;
+        try {
+            if (file.isPresent()) {
+                file.get()
+                        .read()
+                        .ifPresent(content -> ids.addAll(content.lines().toList()));
+            }
+        } catch (IOException e) {
+            log.warn("Cannot read the IDs of ended rollouts: {}", e.toString());
+        }
+    }
+
+    boolean contains(String id) {
+        return ids.contains(id);
+    }
+
+    void add(String id) {
+        if (contains(id)) {
+            return;
+        }
+        ids.add(id);
+        ids.subList(0, Math.max(0, ids.size() - MAX_IDS)).clear();
+        try {
+            if (file.isPresent()) {
+                file.get().write(String.join("\n", ids));
+            }
+        } catch (IOException e) {
+            log.warn("Cannot record that rollout {} has ended: {}", id, e.toString());
+        }
+    }
+}

@@ -1,0 +1,212 @@
+package io.etcdagent.daemon.space;
+
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.operation.GateStage;
+import io.etcdagent.daemon.operation.Operation;
+import io.etcdagent.daemon.operation.OperationAbortedException;
+import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.gates.Gate;
+import io.etcdagent.daemon.operation.gates.GateInput;
+import io.etcdagent.daemon.operation.gates.StopGates;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Operate;
+import io.etcdagent.protocol.Durations;
+import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView.DbSizeChange;
+import io.etcdagent.protocol.Phase;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/**
+ * Defragments the local member. etcd keeps running but is unresponsive in the meantime, so the other members must form
+ * a quorum without it. This operation never stops etcd and arms no rescue timer, but it restarts etcd after a crash.
+ */
+public final class DefragmentOperation extends Operation {
+
+    private static final Logger log = LoggerFactory.getLogger(DefragmentOperation.class);
+
+    private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
+
+    private final StorageLimits storage;
+
+    public DefragmentOperation(OperationRun run, OperationServices services, StorageLimits storage) {
+        super(run, services);
+        this.storage = storage;
+    }
+
+    @Override
+    protected List<GateView> checkGates(GateStage stage) {
+        GateInput input = services.gates().collect(stage);
+        List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));
+        gates.add(DiskSpaceGate.checkLocalMember(
+                input.cluster(), storage.localFree().get(), stage.overrides()));
+        gates.add(SnapshotGate.check(storage.sendingSnapshot().apply(localEtcd.endpoint()), stage.overrides()));
+        return gates;
+    }
+
+    @Override
+    public OperationResult dryRun() {
+        return skipUnlessRequired().orElseGet(super::dryRun);
+    }
+
+    /** A member that does not respond is not skipped, so that the gates say what is wrong. */
+    private Optional<OperationResult> skipUnlessRequired() {
+        if (!run.request().ifRequired()) {
+            return Optional.empty();
+        }
+        ClusterView cluster = observer.observeCluster();
+        return cluster.localId()
+                .flatMap(cluster::status)
+                .filter(status -> !status.isWorthDefragmenting())
+                .map(status ->
+                        OperationResult.skipped(Notice.of(run.node().memberName() + " requires no defragmentation.")));
+    }
+
+    @Override
+    public OperationResult run() throws InterruptedException {
+        Optional<OperationResult> skipped = skipUnlessRequired();
+        if (skipped.isPresent()) {
+            return skipped.get();
+        }
+        if (localEtcd.latestView().localMember().filter(Member::learner).isPresent()) {
+            return OperationResult.refused(run.request().kind(), List.of())
+                    .withDetail(run.node().label() + " is a learner, which etcd does not defragment.");
+        }
+        try {
+            stop.acquireLock();
+            stop.awaitGates();
+            stop.transferLeadership();
+            stop.writeRecord();
+            run.enterPhase(Phase.DEFRAGMENT, "reading the database size and rechecking the gates");
+            MemberStatus initialStatus = readStatus();
+            stop.recheckAndCommit();
+            return verify(
+                    initialStatus, defragment(localEtcd.connection(), run.node().label(), initialStatus, run));
+        } catch (OperationAbortedException e) {
+            return run.undo(e);
+        } finally {
+            stop.releaseLock();
+        }
+    }
+
+    private MemberStatus readStatus() throws OperationAbortedException {
+        try {
+            return localEtcd.connection().status(STATUS_TIMEOUT);
+        } catch (EtcdException e) {
+            throw OperationAbortedException.failed("Cannot read the size of the database file", e);
+        }
+    }
+
+    /**
+     * Defragments a member. etcd may complete the request even if the call fails, so the caller must check the member's
+     * health and file size.
+     *
+     * @param initialStatus the member's status immediately before the call
+     * @return the error of the call, or empty if it succeeded
+     */
+    static Optional<String> defragment(
+            EtcdConnection member, String label, MemberStatus initialStatus, OperationRun run)
+            throws InterruptedException {
+        Duration timeout = initialStatus.fullScanTimeout();
+        run.reportProgress("defragmenting " + label + " (" + FileSize.format(initialStatus.dbSize()) + ", timeout "
+                + Durations.format(timeout) + "); the member is unresponsive until it finishes");
+        try {
+            run.callWithHeartbeat("defragment", () -> member.defragment(timeout));
+            return Optional.empty();
+        } catch (EtcdException e) {
+            log.warn("Defragmentation request to {} failed: {}", label, e.getMessage());
+            return Optional.of(e.getMessage());
+        }
+    }
+
+    /** Adds the error of the defragmentation request, if any, to the notice. */
+    static Notice withRequestError(Notice notice, Optional<String> error) {
+        return error.map(message -> notice.withDetail("The request failed: " + message))
+                .orElse(notice);
+    }
+
+    /** Verifies the member even if the call failed. The start gates fail while the member is still defragmenting. */
+    private OperationResult verify(MemberStatus initialStatus, Optional<String> error) throws InterruptedException {
+        run.advance(Phase.VERIFY, "waiting for the member to become healthy");
+        List<GateView> failedGates =
+                lifecycle.newStart(run).awaitHealthy(run.time().after(lifecycle.verifyTimeout()));
+        if (!failedGates.isEmpty()) {
+            Notice notice = Notice.of(run.node().label() + " is not healthy "
+                    + Durations.format(lifecycle.verifyTimeout()) + " after its defragmentation.");
+            return OperationResult.unfinished(withRequestError(notice, error)
+                            .withDetail("Other restarts are blocked until it is healthy.")
+                            .withNext(NextStep.findCause())
+                            .withNext(localEtcd.spelling().here("If etcd was stopped manually", Control.START)))
+                    .withGates(failedGates);
+        }
+        DefragmentOutcome outcome = new DefragmentOutcome(initialStatus.dbSize(), readDbSize(), error);
+        return run.finish(
+                "removing the disruption record",
+                run::removeRecord,
+                OperationResult.of(outcome.state(), outcome.notice(run.node().label(), localEtcd.spelling()))
+                        .withSpace(outcome.dbSizeChange().orElse(null)));
+    }
+
+    private Optional<Long> readDbSize() {
+        try {
+            return Optional.of(localEtcd.connection().status(STATUS_TIMEOUT).dbSize());
+        } catch (EtcdException e) {
+            log.warn("Cannot read the size of the database file after defragmentation: {}", e.getMessage());
+            return Optional.empty();
+        }
+    }
+
+    /**
+     * The outcome after the member is healthy again. Only defragmentation shrinks a database file, so a smaller file
+     * proves success even if the response was lost.
+     *
+     * @param sizeBefore the initial file size in bytes
+     * @param sizeAfter the final file size in bytes, or empty if it could not be read
+     * @param error the error of the call, or empty if it succeeded
+     */
+    record DefragmentOutcome(long sizeBefore, Optional<Long> sizeAfter, Optional<String> error) {
+
+        private boolean isSuccessful() {
+            return error.isEmpty() || (sizeAfter.isPresent() && sizeAfter.get() < sizeBefore);
+        }
+
+        OperationState state() {
+            return isSuccessful() ? OperationState.SUCCEEDED : OperationState.FAILED;
+        }
+
+        Optional<DbSizeChange> dbSizeChange() {
+            return isSuccessful() ? sizeAfter.map(bytes -> new DbSizeChange(sizeBefore, bytes)) : Optional.empty();
+        }
+
+        Notice notice(String label, Spelling spelling) {
+            String sizes = FileSize.format(sizeBefore) + " before, "
+                    + sizeAfter.map(FileSize::format).orElse("unknown size") + " after";
+            if (!isSuccessful()) {
+                return withRequestError(
+                                Notice.of(label + " is healthy but may not have been defragmented (" + sizes + ")."),
+                                error)
+                        .withNext(spelling.here("After fixing the cause", Operate.of(OperationKind.DEFRAGMENT)));
+            }
+            Notice notice = Notice.of(label + " was defragmented (" + sizes + ").");
+            return error.map(message ->
+                            notice.withDetail("The database file shrank even though the request failed: " + message))
+                    .orElse(notice);
+        }
+    }
+}

@@ -1,0 +1,8 @@
+/**
+ * Operations that shrink etcd's database file without stopping etcd. {@link DefragmentOperation} does so for the local
+ * member, and {@link ClearAlarmOperation} for a cluster with a NOSPACE alarm.
+ */
+@NullMarked
+package io.etcdagent.daemon.space;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.cluster.rollback;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.cluster.view;
+
+import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.decision.gates;
-
-import org.jspecify.annotations.NullMarked;

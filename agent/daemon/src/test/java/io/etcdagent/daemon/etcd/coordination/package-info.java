@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.etcd.coordination;
-
-import org.jspecify.annotations.NullMarked;

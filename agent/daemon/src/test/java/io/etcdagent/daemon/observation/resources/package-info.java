@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.observation.resources;
-
-import org.jspecify.annotations.NullMarked;

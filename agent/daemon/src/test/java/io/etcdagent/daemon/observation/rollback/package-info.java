@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.observation.rollback;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.operation.maintenance;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.operation.replace;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,4 +1,0 @@
-@NullMarked
-package io.etcdagent.daemon.operation.rollout;
-
-import org.jspecify.annotations.NullMarked;

@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.recover;
+
+import org.jspecify.annotations.NullMarked;

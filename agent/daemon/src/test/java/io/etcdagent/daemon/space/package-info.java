@@ -1,0 +1,4 @@
+@NullMarked
+package io.etcdagent.daemon.space;
+
+import org.jspecify.annotations.NullMarked;
