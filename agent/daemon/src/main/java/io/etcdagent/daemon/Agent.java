@@ -525,6 +525,7 @@ public final class Agent implements AutoCloseable {
         return new OperationServices(
                 localEtcd,
                 observer,
+                assessor,
                 diagnoses,
                 connections,
                 etcd,
@@ -533,13 +534,13 @@ public final class Agent implements AutoCloseable {
                 new MemberLifecycle(
                         localEtcd,
                         observer,
-                        diagnoses,
+                        assessor,
                         connections,
                         new PeerStreams.Measured(platform.network().tcp(), nodeMonitor::readInactivePeers, time),
                         coordination,
                         config.verifyTimeout(),
                         time),
-                new GateCheck(localEtcd, observer, diagnoses, coordination));
+                new GateCheck(localEtcd, observer, assessor, coordination));
     }
 
     private Operations newOperations() {

@@ -176,7 +176,7 @@ final class ConfigParser {
 
     private OptionalDouble threshold(Check check) {
         return Arrays.stream(Setting.values())
-                .filter(setting -> setting.name().equals("WARN_" + check.name()))
+                .filter(setting -> setting.isThresholdOf(check))
                 .findFirst()
                 .map(setting -> parse(setting, check::parseThreshold, check.syntax(), OptionalDouble.empty()))
                 .orElseGet(() -> check.parseThreshold(check.defaultThreshold()));

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.health.resources.Check;
+import org.jspecify.annotations.Nullable;
 
 /** The agent's settings. Each is read from the environment variable {@code ETCD_AGENT_<name>}. */
 public enum Setting {
@@ -53,15 +54,23 @@ public enum Setting {
 
     private final String defaultValue;
     private final String help;
+    private final @Nullable Check check;
 
     Setting(String defaultValue, String help) {
         this.defaultValue = defaultValue;
         this.help = help;
+        this.check = null;
     }
 
     /** Creates the setting for the warning threshold of a health check. */
     Setting(Check check, String help) {
-        this(check.defaultThreshold(), help + " " + check.rationale() + " Use 'off' to disable the warning.");
+        this.defaultValue = check.defaultThreshold();
+        this.help = help + " " + check.rationale() + " Use 'off' to disable the warning.";
+        this.check = check;
+    }
+
+    boolean isThresholdOf(Check other) {
+        return check == other;
     }
 
     public String variable() {

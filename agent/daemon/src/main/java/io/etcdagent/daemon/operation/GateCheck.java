@@ -1,12 +1,12 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.assessment.AssessmentSource;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.cluster.coordination.RestartLock;
-import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.host.spelling.Guides;
@@ -51,13 +51,14 @@ public final class GateCheck {
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
-    private final Advisor advisor;
+    private final AssessmentSource assessor;
     private final Coordination coordination;
 
-    public GateCheck(LocalEtcd localEtcd, ClusterObserver observer, Advisor advisor, Coordination coordination) {
+    public GateCheck(
+            LocalEtcd localEtcd, ClusterObserver observer, AssessmentSource assessor, Coordination coordination) {
         this.localEtcd = localEtcd;
         this.observer = observer;
-        this.advisor = advisor;
+        this.assessor = assessor;
         this.coordination = coordination;
     }
 
@@ -112,7 +113,7 @@ public final class GateCheck {
         return cluster.localMember()
                 .filter(member -> !cluster.isHealthy(member))
                 .map(member ->
-                        PreflightGate.checkStart(advisor.assess(observation).start(), localEtcd.spelling()))
+                        PreflightGate.checkStart(assessor.assess(observation).start(), localEtcd.spelling()))
                 .filter(gate -> !gate.passed());
     }
 

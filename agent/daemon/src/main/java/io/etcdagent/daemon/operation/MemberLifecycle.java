@@ -2,9 +2,9 @@ package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.assessment.Assessment.ProcessState;
+import io.etcdagent.daemon.cluster.assessment.AssessmentSource;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.network.PeerStreams;
-import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
@@ -51,7 +51,7 @@ public final class MemberLifecycle {
 
     private final LocalEtcd localEtcd;
     private final ClusterObserver observer;
-    private final Advisor advisor;
+    private final AssessmentSource assessor;
     private final EtcdConnections connections;
     private final PeerStreams peerStreams;
     private final EtcdStarter starter;
@@ -61,7 +61,7 @@ public final class MemberLifecycle {
     public MemberLifecycle(
             LocalEtcd localEtcd,
             ClusterObserver observer,
-            Advisor advisor,
+            AssessmentSource assessor,
             EtcdConnections connections,
             PeerStreams peerStreams,
             Coordination coordination,
@@ -69,7 +69,7 @@ public final class MemberLifecycle {
             Time time) {
         this.localEtcd = localEtcd;
         this.observer = observer;
-        this.advisor = advisor;
+        this.assessor = assessor;
         this.connections = connections;
         this.peerStreams = peerStreams;
 
@@ -309,7 +309,7 @@ public final class MemberLifecycle {
 
     /** Assesses the member's failure, and publishes its log line. */
     private Assessment diagnose(OperationRun run) {
-        Assessment assessment = advisor.assess(observer.observe());
+        Assessment assessment = assessor.assess(observer.observe());
         assessment.logLine().ifPresent(line -> run.reportOutput("etcd", line));
         return assessment;
     }

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation;
 
+import io.etcdagent.daemon.cluster.assessment.AssessmentSource;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
@@ -15,6 +16,7 @@ import io.etcdagent.daemon.operation.member.LocalEtcd;
 public record OperationServices(
         LocalEtcd localEtcd,
         ClusterObserver observer,
+        AssessmentSource assessor,
         Advisor advisor,
         EtcdConnections connections,
         EtcdFailover etcd,

@@ -189,7 +189,7 @@ final class JoinGateCheck {
         boolean hasOwnData =
                 removed.isPresent() && removed.equals(host.data().owner().findOwner(cluster));
         return hasOwnData && !host.data().isStandalone()
-                ? DataVerdict.findDoubt(services.advisor().assess(host.observation()))
+                ? DataVerdict.findDoubt(services.assessor().assess(host.observation()))
                 : Optional.empty();
     }
 

@@ -669,7 +669,7 @@ abstract class MemberReplacement extends ResumableOperation {
         }
         // Until the new member has responded, the diagnosis may refer to the replaced member.
         return observation.cluster().localId().orElse(id).equals(id)
-                && services.advisor().assess(observation).needsNewData();
+                && services.assessor().assess(observation).needsNewData();
     }
 
     /** Returns whether the new member was installed for a cluster that has since been replaced. */

@@ -173,7 +173,7 @@ public final class RecoverOperation extends MemberReplacement {
         GateInput input =
                 services.gates().collect(stage, (cluster, record) -> run.node().isOriginOf(record));
         if (verdict == null || !stage.recordWritten()) {
-            Assessment assessment = services.advisor().assess(input.observation());
+            Assessment assessment = services.assessor().assess(input.observation());
             verdict = new DataVerdict(assessment.uniqueWrites(), DataVerdict.findDoubt(assessment));
         }
         RecoverContext context = new RecoverContext(

@@ -161,7 +161,7 @@ public final class StartOperation extends Operation {
 
     private GateView checkPreflight(HealthObservation observation) {
         // The data may have been exchanged while etcd was down, and only its whole log shows how it differs.
-        Examination examination = Examination.of(services.advisor().assess(observation));
+        Examination examination = Examination.of(services.assessor().assess(observation));
         GateView gate = PreflightGate.checkStart(lifecycle.starter().judgeRequest(examination), localEtcd.spelling());
         // If etcd is already running, this operation only verifies it, so the preflight result does not matter.
         return !gate.passed() && isUnitActive() && !observation.isInRestartLoop()

@@ -78,10 +78,15 @@ public final class RebuildGates {
             return lag.entries() + unappliedWrites();
         }
 
+        /** Returns whether the source is a backup. The member's own data would come with its WAL. */
+        boolean isFromBackup() {
+            return wal instanceof WalState.NotUsed;
+        }
+
         /** Returns whether a backup replaces the data of the only member, which then need not be stopped in advance. */
         public boolean restoresSoleMember() {
             ClusterView cluster = observation.cluster();
-            return wal instanceof WalState.NotUsed
+            return isFromBackup()
                     && cluster.localMember().isPresent()
                     && cluster.observations().size() == 1
                     && peers.stream().noneMatch(peer -> peer.liveness() == Liveness.ALIVE);
@@ -91,7 +96,7 @@ public final class RebuildGates {
         public Optional<String> findCorruption() {
             ClusterView cluster = observation.cluster();
             return corruption.or(() -> cluster.localMember()
-                    .filter(member -> cluster.isDiverged(member) && !(wal instanceof WalState.NotUsed))
+                    .filter(member -> cluster.isDiverged(member) && !isFromBackup())
                     .map(member -> "it differs from that of the former majority"));
         }
 
@@ -298,7 +303,7 @@ public final class RebuildGates {
             return GateResult.skip("There is no data to check (see data-source).");
         }
         return pass(
-                context.wal() instanceof WalState.NotUsed
+                context.isFromBackup()
                         ? "No corruption was found in the backup."
                         : "No corruption found so far. The data is checked after etcd stops.");
     }
@@ -348,7 +353,7 @@ public final class RebuildGates {
         if (revision > context.source().revision()) {
             return Optional.of("The local member's data has revision " + revision);
         }
-        return context.wal() instanceof WalState.NotUsed
+        return context.isFromBackup()
                 ? Optional.of("The backup replaces any data of the local member")
                 : Optional.empty();
     }

@@ -1,17 +1,12 @@
 package io.etcdagent.daemon.cluster.steps;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
 
-/** What the operations need of the diagnosis. Implemented by {@code DiagnosisMonitor}. */
+/** Tells the operator what to do after an operation that was refused or has failed. No decision depends on it. */
 public interface Advisor {
-
-    /** Assesses this host for the running operation. Reads etcd's log, and may read the whole WAL. */
-    Assessment assess(HealthObservation observation);
 
     /**
      * Returns the steps of the plan for the last health check, without blocking.

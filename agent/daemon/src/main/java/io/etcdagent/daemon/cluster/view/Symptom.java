@@ -147,8 +147,8 @@ public enum Symptom implements WireEnum {
 
     MEMORY(Category.WARNING, DiagnosisId.MEMORY_LIMIT, "etcd on {member} uses {value}% of its memory limit"),
 
-    /** Like {@link #OPEN_FILES}, the critical check of the same name, which degrades the whole cluster. */
-    PREFLIGHT(
+    /** etcd acknowledges writes that its next start would not find. */
+    FILES_REPLACED(
             Category.IMPAIRMENT,
             DiagnosisId.PREFLIGHT,
             "etcd on {member} writes to files that were deleted or replaced"),
@@ -188,6 +188,12 @@ public enum Symptom implements WireEnum {
         };
     }
 
+    /** Keeps the name under which agents of 0.5.0 publish and read {@link #FILES_REPLACED}. */
+    @Override
+    public String wireName() {
+        return this == FILES_REPLACED ? "preflight" : WireEnum.super.wireName();
+    }
+
     public Category category() {
         return category;
     }
@@ -202,7 +208,7 @@ public enum Symptom implements WireEnum {
 
     /** Returns whether the member serves, but could not start again from the files that it has. */
     public boolean isLossOfFiles() {
-        return this == PREFLIGHT || this == WAL_UNUSABLE;
+        return this == FILES_REPLACED || this == WAL_UNUSABLE;
     }
 
     /** Returns whether a member's own URLs contradict each other. */

@@ -195,7 +195,7 @@ public final class FindingSteps {
                 Thresholds.freeFileDescriptors(cluster.find(finding.member()), supervisor).stream()
                         .map(this::there)
                         .toList();
-            case PREFLIGHT, WAL_UNUSABLE ->
+            case FILES_REPLACED, WAL_UNUSABLE ->
                 finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
         };
     }

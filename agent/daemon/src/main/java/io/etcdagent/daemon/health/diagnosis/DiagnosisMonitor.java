@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.health.diagnosis;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.steps.Advisor;
@@ -178,11 +177,6 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                 request.waiters.remove(done);
             }
         }
-    }
-
-    @Override
-    public Assessment assess(HealthObservation observation) {
-        return assessor.assess(observation, Intent.OPERATING);
     }
 
     @Override

@@ -222,7 +222,7 @@ final class FailureMatcher {
             Rank rank = finding.rank(cluster);
             boolean ownEvidence = finding.symptom().isEvidence() && !finding.isReported();
             // It would speak of deleted files, while the preflight has the cause.
-            boolean unmounted = finding.symptom() == Symptom.PREFLIGHT
+            boolean unmounted = finding.symptom() == Symptom.FILES_REPLACED
                     && !finding.isReported()
                     && evidence.context().preflight().has(PreflightFinding.Kind.VOLUME_NOT_MOUNTED);
             if (finding.symptom() != Symptom.DOWN

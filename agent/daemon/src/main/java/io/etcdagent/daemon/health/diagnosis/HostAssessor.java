@@ -2,6 +2,7 @@ package io.etcdagent.daemon.health.diagnosis;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.assessment.AssessmentSource;
 import io.etcdagent.daemon.cluster.assessment.DataInspector;
 import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
@@ -21,7 +22,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 
 /** Collects what the agent knows about its cluster, and has {@link EvidenceCollector} assess this host against it. */
-public final class HostAssessor {
+public final class HostAssessor implements AssessmentSource {
 
     private final EvidenceCollector collector;
     private final ClusterAccess cluster;
@@ -49,6 +50,11 @@ public final class HostAssessor {
         this.latestPreflight = latestPreflight;
         this.rebuildSource = rebuildSource;
         this.settings = settings;
+    }
+
+    @Override
+    public Assessment assess(HealthObservation observation) {
+        return assess(observation, Intent.OPERATING);
     }
 
     public Assessment assess(HealthObservation observation, Intent intent) {

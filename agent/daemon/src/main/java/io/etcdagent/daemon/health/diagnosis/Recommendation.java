@@ -43,7 +43,10 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
         return new Recommendation(later, assessment, plan, report);
     }
 
-    /** Returns the cause of the local member's failure, if only this host can know it. All know of a maintenance. */
+    /**
+     * Returns why the local member is unwell, for publishing to the other agents. Empty if they can see the cause for themselves, as
+     * with a fault of the whole cluster or a maintenance.
+     */
     public Optional<DiagnosisId> localCause() {
         boolean healthy = assessment.process() == Assessment.ProcessState.SERVING && !assessment.needsNewData();
         return assessment

@@ -198,7 +198,7 @@ public final class HostPreflight implements Preflight {
         List<PreflightFinding> findings = new ArrayList<>();
         nextStart.ifPresent(definition -> findings.addAll(dataCheck.check(definition, cluster)));
         if (findings.stream().noneMatch(PreflightFinding::blocksStart)) {
-            nextStart.flatMap(this::checkOpenFiles).ifPresent(findings::add);
+            nextStart.flatMap(this::checkReplacedFiles).ifPresent(findings::add);
         }
         // The definition may be an old one.
         boolean running = nextStart.flatMap(NextStart::runningSettings).isPresent()
@@ -209,7 +209,7 @@ public final class HostPreflight implements Preflight {
         return findings;
     }
 
-    private Optional<PreflightFinding> checkOpenFiles(NextStart nextStart) {
+    private Optional<PreflightFinding> checkReplacedFiles(NextStart nextStart) {
         // A wrapper is expected to give etcd the same paths again.
         EtcdSettings settings = nextStart.isComplete()
                 ? nextStart.settings()
@@ -219,7 +219,7 @@ public final class HostPreflight implements Preflight {
         return nextStart
                 .process()
                 .filter(process -> Files.isDirectory(wal) && !isHidden(database))
-                .flatMap(process -> new OpenFilesCheck(time).check(process, wal, database));
+                .flatMap(process -> new ReplacedFilesCheck(time).check(process, wal, database));
     }
 
     /**

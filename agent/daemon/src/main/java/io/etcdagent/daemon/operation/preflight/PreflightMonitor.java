@@ -226,7 +226,7 @@ public final class PreflightMonitor implements AutoCloseable {
         Stream<Finding> critical = Stream.concat(
                 Stream.ofNullable(preflightCheck)
                         .filter(check -> check.state() == CheckState.CRITICAL)
-                        .map(check -> Finding.of(Symptom.PREFLIGHT, id)),
+                        .map(check -> Finding.of(Symptom.FILES_REPLACED, id)),
                 wal.findKnown(view).map(damage -> Finding.of(Symptom.WAL_UNUSABLE, id)).stream());
         boolean rolledBack = latestReport.has(PreflightFinding.Kind.MEMBER_ROLLED_BACK)
                 && view.quorum() != Quorum.SERVING

@@ -1,7 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.etcdagent.daemon.OperationCatalog;
-import io.etcdagent.daemon.cluster.assessment.Assessment;
+import io.etcdagent.daemon.cluster.assessment.AssessmentSource;
 import io.etcdagent.daemon.cluster.assessment.DataInspector;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
@@ -9,10 +9,8 @@ import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.RestartLock;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
-import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.grpc.Credentials;
@@ -51,7 +49,6 @@ import io.etcdagent.daemon.space.StorageLimits;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeStagingEtcd;
 import io.etcdagent.daemon.testing.FakeUnit;
-import io.etcdagent.protocol.NextStep;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -64,17 +61,8 @@ public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
 
-    private static final Advisor ADVISOR = new Advisor() {
-        @Override
-        public Assessment assess(HealthObservation observation) {
-            return EvidenceFixture.of(3).assess();
-        }
-
-        @Override
-        public List<NextStep> nextSteps(Assessment.Intent intent, Optional<String> endedOperation) {
-            return List.of();
-        }
-    };
+    private static final AssessmentSource ASSESSOR =
+            observation -> EvidenceFixture.of(3).assess();
 
     private final EtcdFailover etcd;
     private final EtcdConnections connections;
@@ -109,7 +97,7 @@ public final class TestEngine {
                 new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
                 store);
         this.lifecycle = new MemberLifecycle(
-                localEtcd, observer, ADVISOR, connections, view -> List.of(), coordination, TIMEOUT, time);
+                localEtcd, observer, ASSESSOR, connections, view -> List.of(), coordination, TIMEOUT, time);
     }
 
     public TestEngine withConfiguredMember(ConfiguredMember member) {
@@ -148,9 +136,18 @@ public final class TestEngine {
 
     public OperationServices services() {
         EtcdFailover client = new EtcdFailover(() -> List.of(localEtcd.connection()), TIMEOUT, System::nanoTime);
-        GateCheck gates = new GateCheck(localEtcd, observer, ADVISOR, coordination);
+        GateCheck gates = new GateCheck(localEtcd, observer, ASSESSOR, coordination);
         return new OperationServices(
-                localEtcd, observer, ADVISOR, connections, client, EngineFixture.KEYS, coordination, lifecycle, gates);
+                localEtcd,
+                observer,
+                ASSESSOR,
+                (intent, endedOperation) -> List.of(),
+                connections,
+                client,
+                EngineFixture.KEYS,
+                coordination,
+                lifecycle,
+                gates);
     }
 
     public OperationCatalog newCatalog() {

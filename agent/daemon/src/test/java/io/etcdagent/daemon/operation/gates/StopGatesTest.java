@@ -126,7 +126,7 @@ class StopGatesTest extends AbstractGatesTest {
                 failing(ClusterFixture.of(5).rolledBack(2), "one of five rolled back", "others-healthy"),
                 passing(threeMembers().rolledBack(1), "local member rolled back"),
                 failing(
-                        threeMembers().finding(Finding.of(Symptom.PREFLIGHT, id(2))),
+                        threeMembers().finding(Finding.of(Symptom.FILES_REPLACED, id(2))),
                         "peer has lost its files",
                         "others-healthy"),
                 failing(
@@ -136,7 +136,7 @@ class StopGatesTest extends AbstractGatesTest {
                 passing(
                         threeMembers()
                                 .finding(Finding.of(Symptom.WAL_UNUSABLE, id(1)))
-                                .finding(Finding.of(Symptom.PREFLIGHT, id(2))),
+                                .finding(Finding.of(Symptom.FILES_REPLACED, id(2))),
                         "both need to be replaced"),
                 failing(threeMembers().lostWrites("Writes are lost."), "cluster lost writes", UNHEALTHY_GATES),
                 failing(

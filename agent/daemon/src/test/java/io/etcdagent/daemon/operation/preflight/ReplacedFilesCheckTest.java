@@ -12,7 +12,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** A shell stands in for etcd, and holds its files open. */
-class OpenFilesCheckTest {
+class ReplacedFilesCheckTest {
 
     private static final String OPEN =
             "mkdir -p member/wal member/snap; exec 3>member/wal/0000000000000000-0000000000000000.wal"
@@ -27,7 +27,7 @@ class OpenFilesCheckTest {
                 .start();
         try {
             assertEquals("ready", process.inputReader().readLine());
-            return new OpenFilesCheck(new SystemTime())
+            return new ReplacedFilesCheck(new SystemTime())
                     .check(
                             Path.of("/proc/" + process.pid()),
                             directory.resolve("member/wal"),

@@ -25,7 +25,7 @@ import java.util.regex.Pattern;
  * <p>A link in /proc/PID/fd leads to the open file even if that no longer has a name (proc_pid_fd(5)). Whatever cannot be
  * read there proves nothing.
  */
-record OpenFilesCheck(Time time) {
+record ReplacedFilesCheck(Time time) {
 
     /** How long a difference must last. etcd itself replaces its database when it gets a snapshot, and then opens the new one. */
     private static final Duration CONFIRMATION_DELAY = Duration.ofMillis(500);
@@ -46,7 +46,7 @@ record OpenFilesCheck(Time time) {
             }
             time.signal().await(CONFIRMATION_DELAY);
             return unused.equals(findUnused(process, walDirectory, database))
-                    ? unused.map(OpenFilesCheck::toFinding)
+                    ? unused.map(ReplacedFilesCheck::toFinding)
                     : Optional.empty();
         } catch (IOException | DirectoryIteratorException e) {
             return Optional.empty();
