@@ -36,6 +36,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.BiPredicate;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 
 /**
  * Collects the input of the gates and evaluates those of a stop, for dry runs, rollouts and each critical step of an
@@ -130,27 +131,50 @@ public final class GateCheck {
         return gates;
     }
 
-    /** Evaluates the stop gates that depend only on this host, and so need no quorum. */
-    List<GateView> checkHost(GateStage stage) {
+    /**
+     * Evaluates the gates that every stop of etcd needs: that etcd could start again, and that no other unit stops with it. They
+     * depend only on this host, and so need no quorum. Every operation that stops etcd adds them to its own gates.
+     */
+    public List<GateView> checkHost(GateStage stage) {
+        return checkHost(stage, localEtcd::runPreflight);
+    }
+
+    /** Like {@link #checkHost(GateStage)}, with a preflight that judges the next start against another cluster. */
+    public List<GateView> checkHost(GateStage stage, Supplier<PreflightReport> preflight) {
         OperationKind kind = stage.request().kind();
         List<GateView> gates = new ArrayList<>();
-        Optional<PreflightFinding> wal = kind.stopsEtcd() ? localEtcd.checkWal() : Optional.empty();
-        if (kind.beginsRestart()) {
-            gates.add(PreflightGate.checkRestart(
-                    localEtcd.runPreflight().with(wal), stage.overrides(), localEtcd.spelling()));
-        } else if (wal.isPresent()
-                && (stage.request().allowOutage() || !localEtcd.runPreflight().has(PreflightFinding.Kind.NO_DATA))) {
-            // The operator may be stopping etcd to fix whatever else the preflight finds, but cannot fix its WAL.
-            // Files that were replaced under etcd are reported already, and the stop is their repair if a quorum
-            // remains.
-            gates.add(PreflightGate.checkRestart(
-                    PreflightReport.PASSED.with(wal), stage.overrides(), localEtcd.spelling()));
+        if (kind.createsNewMember()) {
+            gates.add(PreflightGate.checkReplacement(preflight.get(), kind, stage.overrides(), localEtcd.spelling()));
+        }
+        if (!kind.stopsEtcd() || stage.recordWritten()) {
+            // The recheck just before the stop has to be quick.
+            return gates;
+        }
+        // In the other cases, the member's data is about to be given up.
+        if (!kind.changesLocalMember() && !kind.isPartOfRebuild()) {
+            checkNextStart(stage, preflight).ifPresent(gates::add);
         }
         if (kind == OperationKind.STOP_FOR_REBOOT) {
             gates.add(checkBoot());
         }
         checkBoundUnits(stage).ifPresent(gates::add);
         return gates;
+    }
+
+    /** Checks that etcd could start again with its data. Returns empty if a plain stop has nothing to report. */
+    private Optional<GateView> checkNextStart(GateStage stage, Supplier<PreflightReport> preflight) {
+        Optional<PreflightFinding> wal = localEtcd.checkWal();
+        PreflightReport report = PreflightReport.PASSED;
+        if (stage.request().kind().beginsRestart()) {
+            report = preflight.get();
+        } else if (wal.isEmpty()
+                || (!stage.request().allowOutage() && preflight.get().has(PreflightFinding.Kind.NO_DATA))) {
+            // The operator may be stopping etcd to fix whatever the preflight finds, except for its WAL. If the files
+            // were replaced
+            // under etcd, that is reported already, and the stop is the repair as long as a quorum remains.
+            return Optional.empty();
+        }
+        return Optional.of(PreflightGate.checkRestart(report.with(wal), stage.overrides(), localEtcd.spelling()));
     }
 
     /** Passes if etcd and the agent start at boot. The rescue timer does not survive it, and only the agent ends the record. */
@@ -169,14 +193,8 @@ public final class GateCheck {
         }
     }
 
-    /**
-     * Checks whether the operation would stop other units along with etcd. Returns empty if it would not, and in the
-     * recheck before the stop, which has to be quick.
-     */
-    public Optional<GateView> checkBoundUnits(GateStage stage) {
-        if (!stage.request().kind().stopsEtcd() || stage.recordWritten()) {
-            return Optional.empty();
-        }
+    /** Checks whether other units would stop along with etcd. Returns empty if none would. */
+    private Optional<GateView> checkBoundUnits(GateStage stage) {
         try {
             List<String> units = localEtcd.unit().boundUnits();
             return units.isEmpty() ? Optional.empty() : Optional.of(BoundUnitsGate.bound(units, stage.overrides()));

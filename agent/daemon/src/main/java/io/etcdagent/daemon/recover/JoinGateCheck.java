@@ -13,14 +13,13 @@ import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.gates.PreflightGate;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.recover.JoinGates.HostState;
 import io.etcdagent.daemon.recover.JoinGates.JoinContext;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import java.net.URI;
 import java.time.Duration;
@@ -59,7 +58,7 @@ final class JoinGateCheck {
     }
 
     /** The results of the checks that take too long to repeat just before the point of no return. */
-    private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, GateView preflight) {}
+    private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, PreflightReport preflight) {}
 
     private final LocalEtcd localEtcd;
     private final EtcdConnections connections;
@@ -147,11 +146,7 @@ final class JoinGateCheck {
             slowChecks = new SlowChecks(
                     findPermissionError(endpoint),
                     replacement.peerCheck().checkOutbound(cluster, host.isEtcdDown()),
-                    PreflightGate.checkReplacement(
-                            replacement.preflight().check(cluster),
-                            OperationKind.JOIN,
-                            stage.overrides(),
-                            localEtcd.spelling()));
+                    replacement.preflight().check(cluster));
         }
         long maxDbSize = cluster.maxDbSize();
         List<GateView> gates = new ArrayList<>(JoinGates.check(
@@ -165,8 +160,7 @@ final class JoinGateCheck {
                         replacement.memberData().check(maxDbSize)),
                 Optional.of(stage).filter(GateStage::holdsLock).map(services.gates()::readLock),
                 stage.overrides()));
-        gates.add(slowChecks.preflight());
-        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        gates.addAll(services.gates().checkHost(stage, slowChecks::preflight));
         gates.add(verdict.check(local, gates, request));
         return new Evaluation(
                 host,

@@ -19,7 +19,6 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.GateInput;
-import io.etcdagent.daemon.operation.gates.PreflightGate;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.daemon.operation.state.ReplacementPlan;
 import io.etcdagent.daemon.recover.MemberReplacement.RetryLaterException;
@@ -31,7 +30,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.io.IOException;
@@ -187,9 +185,7 @@ public final class RecoverOperation extends MemberReplacement {
         boolean wrapped = context.joinSupport() instanceof RecoverGates.JoinSupport.Supported supported
                 && supported.hostCommand();
         List<GateView> gates = new ArrayList<>(Gate.check(RecoverGates.GATES, context, stage.overrides()));
-        gates.add(PreflightGate.checkReplacement(
-                localEtcd.runPreflight(), OperationKind.RECOVER, stage.overrides(), localEtcd.spelling()));
-        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        gates.addAll(services.gates().checkHost(stage));
         if (input.configuredMember().isPresent()) {
             gates.add(verdict.check(input.configuredMember().get(), gates, run.request()));
         }

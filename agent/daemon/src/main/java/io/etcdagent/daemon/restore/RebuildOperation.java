@@ -27,7 +27,6 @@ import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.ResumableOperation;
 import io.etcdagent.daemon.operation.gates.Gate;
-import io.etcdagent.daemon.operation.gates.PreflightGate;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.daemon.recover.RecoverGates;
 import io.etcdagent.daemon.restore.RebuildCheck.PreStopState;
@@ -408,9 +407,7 @@ public final class RebuildOperation extends ResumableOperation {
         if (backup.isPresent() && source.isReadable()) {
             gates.add(RestoreGates.sameCluster(source.members(), evidence.presentMembers(), overrides));
         }
-        gates.add(PreflightGate.checkReplacement(
-                localEtcd.runPreflight(), OperationKind.REBUILD, overrides, localEtcd.spelling()));
-        services.gates().checkBoundUnits(GateStage.withoutLock(run)).ifPresent(gates::add);
+        gates.addAll(services.gates().checkHost(GateStage.withoutLock(run)));
         if (Gate.failed(gates).isEmpty()) {
             gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request()));
         }

@@ -41,7 +41,7 @@ public final class RebuildStopOperation extends Operation {
     protected List<GateView> checkGates(GateStage stage) {
         List<GateView> gates = new ArrayList<>(
                 RebuildGates.checkStop(observer.observe(), run.node().memberName(), run.request()));
-        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        gates.addAll(services.gates().checkHost(stage));
         return gates;
     }
 

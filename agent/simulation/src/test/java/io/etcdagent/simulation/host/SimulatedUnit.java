@@ -125,6 +125,8 @@ public final class SimulatedUnit implements EtcdUnit {
     /** Whether a service that depends on etcd runs. */
     private boolean dependentRunning;
 
+    private List<String> boundUnits = List.of();
+
     /**
      * Creates an enabled unit without starting it.
      *
@@ -209,6 +211,15 @@ public final class SimulatedUnit implements EtcdUnit {
     }
 
     /** Sets whether etcd starts at boot. */
+    public void setBoundUnits(List<String> units) {
+        boundUnits = units;
+    }
+
+    @Override
+    public List<String> boundUnits() {
+        return boundUnits;
+    }
+
     public void setEnabled(boolean newEnabled) {
         enabled = newEnabled;
     }

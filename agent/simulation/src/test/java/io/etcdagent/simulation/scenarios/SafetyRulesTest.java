@@ -255,10 +255,7 @@ class SafetyRulesTest {
             new Rule(
                     "a member is not stopped if its next start would be harmful",
                     Simulation.HARMFUL_START,
-                    new Mutation(
-                            "operation/GateCheck",
-                            "gates.add(PreflightGate.checkRestart(localEtcd.runPreflight().with(wal), stage.overrides(), localEtcd.spelling()));",
-                            "")),
+                    new Mutation("operation/GateCheck", "report = preflight.get();", "return Optional.empty();")),
             new Rule(
                     "a harmful start is refused",
                     Simulation.HARMFUL_START,

@@ -5,7 +5,7 @@ import io.etcdagent.protocol.NextStep;
 import java.util.List;
 import java.util.Optional;
 
-/** Tells the operator what to do after an operation that was refused or has failed. No decision depends on it. */
+/** Tells the operator what to do after an operation that was refused or has failed. It affects only what is printed. */
 public interface Advisor {
 
     /**

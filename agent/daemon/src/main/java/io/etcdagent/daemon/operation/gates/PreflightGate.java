@@ -57,7 +57,7 @@ public final class PreflightGate {
                 Kind.START_BLOCKED,
                 Kind.STOPPED_FOR_REBUILD,
                 Kind.PEER_URL_MISMATCH);
-        if (kind == OperationKind.REBUILD) {
+        if (kind.isPartOfRebuild()) {
             // A rebuilt cluster has no other members to be compatible with.
             ignoredKinds.add(Kind.VERSION_SKEW);
         }

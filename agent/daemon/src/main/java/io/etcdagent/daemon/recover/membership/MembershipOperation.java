@@ -53,7 +53,7 @@ abstract class MembershipOperation extends ResumableOperation {
 
     private List<GateView> checkGates(GateStage stage, GateInput input) {
         List<GateView> gates = new ArrayList<>(evaluate(input, stage.overrides()));
-        services.gates().checkBoundUnits(stage).ifPresent(gates::add);
+        gates.addAll(services.gates().checkHost(stage));
         return gates;
     }
 
