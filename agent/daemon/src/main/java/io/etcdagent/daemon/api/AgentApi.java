@@ -3,11 +3,24 @@ package io.etcdagent.daemon.api;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Response.Subscriber;
+import io.etcdagent.daemon.api.metrics.AgentMetrics;
+import io.etcdagent.daemon.api.metrics.EventCounters;
+import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.cluster.ClusterServices;
+import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
+import io.etcdagent.daemon.health.HealthMonitors;
+import io.etcdagent.daemon.health.HealthReports;
 import io.etcdagent.daemon.inspect.ClientDisconnectedException;
+import io.etcdagent.daemon.inspect.DataReader;
 import io.etcdagent.daemon.inspect.DataReader.Query;
 import io.etcdagent.daemon.inspect.Output;
+import io.etcdagent.daemon.operation.Coordination;
+import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.engine.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
+import io.etcdagent.daemon.restore.RollbackAcceptance;
 import io.etcdagent.daemon.restore.Uploads;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AlarmsView;
@@ -54,6 +67,67 @@ public record AgentApi(
         BackupStarter backupStarter,
         Uploader uploader,
         Supplier<String> metrics) {
+
+    /**
+     * Connects the routes with the features.
+     *
+     * @param restartCheck refuses a request while the agent is about to restart itself
+     */
+    public static AgentApi create(
+            HostContext host,
+            ClusterServices cluster,
+            OperationServices services,
+            HealthMonitors monitors,
+            HealthReports reports,
+            Uploads uploads,
+            EventCounters counters,
+            RestartCheck restartCheck) {
+        ClusterAccess access = cluster.access();
+        Backups backups = reports.localChecks().backups();
+        Coordination coordination = services.coordination();
+        HealthApi health = new HealthApi(reports, monitors.registry(), services, host.time());
+        DisruptionUnlocker unlocker = new DisruptionUnlocker(
+                services.localEtcd(),
+                services.observer(),
+                coordination.record(),
+                services.lifecycle().starter(),
+                reports.operations());
+        RollbackAcceptance acceptance = new RollbackAcceptance(
+                services.localEtcd(),
+                services.observer(),
+                host.connections(),
+                host.time(),
+                cluster.otherClusters(),
+                cluster.rollbacks(),
+                reports.rollouts()::abortActive);
+        AgentMetrics metrics = new AgentMetrics(
+                host.identity().agentVersion(),
+                counters,
+                access.health(),
+                reports::of,
+                monitors.node(),
+                access.sharedState(),
+                reports.operations(),
+                reports.rollouts(),
+                backups);
+        return new AgentApi(
+                health,
+                new OperationsApi(reports.operations(), restartCheck),
+                new RolloutsApi(reports.rollouts(), counters::recordRefusals),
+                new LockApi(
+                        coordination.lock(),
+                        coordination.record(),
+                        unlocker,
+                        access.coordinationClient(),
+                        () -> access.latestView().members()),
+                new DataApi(DataReader.create(host, access, health)),
+                acceptance::accept,
+                reports.localChecks().guard()::decide,
+                backups::view,
+                backups::submit,
+                new UploadsApi(uploads, restartCheck),
+                metrics::render);
+    }
 
     /** Accepts an intentional restore of the cluster. */
     @FunctionalInterface

@@ -16,11 +16,11 @@ import io.etcdagent.protocol.Notice;
 import java.nio.file.Path;
 
 /** Serves data requests and translates etcd errors into API problems. */
-public final class DataApi implements AgentApi.Data {
+final class DataApi implements AgentApi.Data {
 
     private final DataReader reader;
 
-    public DataApi(DataReader reader) {
+    DataApi(DataReader reader) {
         this.reader = reader;
     }
 

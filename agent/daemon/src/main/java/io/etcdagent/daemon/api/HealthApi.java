@@ -43,7 +43,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Serves the health endpoints. A response reads the result of one health check, once. */
-public final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
+final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
 
     private static final Logger log = LoggerFactory.getLogger(HealthApi.class);
     static final NextStep CHECK_HEALTH = NextStep.here("To check the cluster", Show.CAUSE);
@@ -82,7 +82,7 @@ public final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor
     private final OperationServices services;
     private final Time time;
 
-    public HealthApi(HealthReports reports, AgentRegistry registry, OperationServices services, Time time) {
+    HealthApi(HealthReports reports, AgentRegistry registry, OperationServices services, Time time) {
 
         this.monitor = reports.cluster().health();
         this.reports = reports;

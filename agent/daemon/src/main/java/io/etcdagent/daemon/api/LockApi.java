@@ -29,7 +29,7 @@ import java.util.Optional;
 import java.util.function.Supplier;
 
 /** Serves the restart lock, the disruption record, the live agents and the alarms. Each request reads from etcd. */
-public final class LockApi implements AgentApi.Locks {
+final class LockApi implements AgentApi.Locks {
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
@@ -40,7 +40,7 @@ public final class LockApi implements AgentApi.Locks {
     private final Supplier<Optional<MemberList>> members;
 
     /** Creates an instance. The {@code members} supplier provides the cached member list for resolving member names. */
-    public LockApi(
+    LockApi(
             RestartLock lock,
             DisruptionRecord record,
             DisruptionUnlocker unlocker,

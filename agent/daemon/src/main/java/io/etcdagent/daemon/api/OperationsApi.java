@@ -19,14 +19,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 
 /** Starts, cancels and streams operations on the local member. */
-public final class OperationsApi implements AgentApi.Operations {
+final class OperationsApi implements AgentApi.Operations {
 
     private static final Duration CANCEL_TIMEOUT = Duration.ofSeconds(3);
 
     private final Operations operations;
     private final RestartCheck restartCheck;
 
-    public OperationsApi(Operations operations, RestartCheck restartCheck) {
+    OperationsApi(Operations operations, RestartCheck restartCheck) {
         this.operations = operations;
         this.restartCheck = restartCheck;
     }

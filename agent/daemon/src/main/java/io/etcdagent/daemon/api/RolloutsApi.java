@@ -21,13 +21,13 @@ import java.util.Optional;
 import java.util.function.Consumer;
 
 /** Starts, changes, lists and streams rollouts. */
-public final class RolloutsApi implements AgentApi.Rollouts {
+final class RolloutsApi implements AgentApi.Rollouts {
 
     private final Rollouts rollouts;
     private final Consumer<List<GateView>> refusalListener;
 
     /** Creates an instance that reports the failed gates of refused rollouts to {@code refusalListener}. */
-    public RolloutsApi(Rollouts rollouts, Consumer<List<GateView>> refusalListener) {
+    RolloutsApi(Rollouts rollouts, Consumer<List<GateView>> refusalListener) {
         this.rollouts = rollouts;
         this.refusalListener = refusalListener;
     }

@@ -5,12 +5,15 @@ import static io.etcdagent.daemon.cluster.coordination.FieldRules.require;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.backup.BackupFiles.Backup;
 import io.etcdagent.daemon.backup.BackupSchedule.Situation;
+import io.etcdagent.daemon.cluster.ClusterServices;
+import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.DataLoss;
@@ -24,6 +27,7 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
@@ -185,7 +189,30 @@ public final class Backups implements AutoCloseable {
     private long lastPollNanos;
     private long lastReadNanos;
 
-    /** Creates an instance that is idle until {@link #start}. */
+    /** Creates the backups of this host, which are idle until {@link #start}. */
+    public static Backups create(HostContext host, ClusterServices cluster, BackupConfig config, BackupHooks hooks) {
+        BackupFiles files = new BackupFiles(
+                config.directory(),
+                Volumes.ofBackups(host.stateDirectory()),
+                host.name(),
+                config.retention(),
+                host.launcher(),
+                host.time());
+        ClusterAccess access = cluster.access();
+        return new Backups(
+                config,
+                files,
+                hooks,
+                access::connection,
+                access::latestView,
+                cluster.identity()::node,
+                access.coordinationClient(),
+                access.sharedState(),
+                host.name(),
+                host.keys(),
+                host.time());
+    }
+
     public Backups(
             BackupConfig config,
             BackupFiles files,

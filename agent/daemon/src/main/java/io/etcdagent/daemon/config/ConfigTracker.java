@@ -53,6 +53,11 @@ public final class ConfigTracker {
         this.nextDiscovery = time.after(Duration.ZERO);
     }
 
+    /** Returns the configuration with which the agent has started. */
+    public AgentConfig initial() {
+        return initial;
+    }
+
     /** Returns the latest configuration. Does not block. */
     public AgentConfig current() {
         return current;

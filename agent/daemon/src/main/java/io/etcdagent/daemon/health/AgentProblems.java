@@ -22,7 +22,7 @@ import java.util.stream.Stream;
  *
  * @param listenerError returns the TLS listener's error, if any
  */
-public record AgentProblems(
+record AgentProblems(
         LocalIdentity identity,
         Optional<ClientTls> tls,
         Supplier<Optional<String>> listenerError,

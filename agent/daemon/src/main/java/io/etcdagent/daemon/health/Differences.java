@@ -33,7 +33,7 @@ import org.slf4j.LoggerFactory;
  * Compares the settings that should be equal on all hosts, as the agents have registered them. A difference is only a
  * warning, and any client of etcd can forge one.
  */
-public final class Differences {
+final class Differences {
 
     static final String CHECK_ID = "differences";
 
@@ -59,7 +59,7 @@ public final class Differences {
     private volatile List<AgentView> agents = List.of();
 
     /** Reads the registry on the thread of the shared state, whenever it has changed. */
-    public Differences(AgentRegistry registry, SharedState etcd, Keys keys) {
+    Differences(AgentRegistry registry, SharedState etcd, Keys keys) {
         this.registry = registry;
         etcd.addListener(keys.agents(), () -> outdated.set(true));
         etcd.addListener(keys.agents(), etcd::pollNow);

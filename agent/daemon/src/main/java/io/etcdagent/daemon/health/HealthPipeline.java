@@ -1,27 +1,24 @@
 package io.etcdagent.daemon.health;
 
+import io.etcdagent.daemon.cluster.ClusterServices;
+import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
-import io.etcdagent.daemon.cluster.history.DivergenceDetector;
 import io.etcdagent.daemon.cluster.history.RecentEvents;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
 import io.etcdagent.daemon.cluster.network.ConnectionProbe;
 import io.etcdagent.daemon.cluster.network.LinkProbe;
 import io.etcdagent.daemon.cluster.network.OwnAddresses;
+import io.etcdagent.daemon.cluster.network.PeerDialer;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Symptom;
-import io.etcdagent.daemon.health.diagnosis.DiagnosisMonitor;
-import io.etcdagent.daemon.health.diagnosis.EvidenceMonitor;
-import io.etcdagent.daemon.health.diagnosis.FindingExchange;
 import io.etcdagent.daemon.health.report.Concerns;
-import io.etcdagent.daemon.health.resources.NodeMonitor;
 import io.etcdagent.daemon.host.systemd.UnitState;
-import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
 import io.etcdagent.daemon.restart.guard.Guard;
@@ -37,26 +34,44 @@ public record HealthPipeline(
         ClusterAccess cluster,
         RollbackDetector rollbacks,
         OtherClusterDetector otherClusters,
-        DivergenceDetector divergence,
         ConnectionProbe connections,
         OwnAddresses addresses,
         LinkProbe links,
         RecentEvents events,
-        HealthReports reports,
-        NodeMonitor node,
+        HealthMonitors monitors,
         PreflightMonitor preflight,
-        EvidenceMonitor evidence,
-        DiagnosisMonitor diagnoses,
-        FindingExchange findings,
-        Operations operations,
-        Guard guard)
+        Guard guard,
+        HealthReports reports)
         implements HealthMonitor.Check {
+
+    public static HealthPipeline create(
+            HostContext host, ClusterServices cluster, HealthMonitors monitors, HealthReports reports) {
+        PeerDialer dialer = new PeerDialer(host.settings()::current, host.network(), host.time());
+        return new HealthPipeline(
+                cluster.access(),
+                cluster.rollbacks(),
+                cluster.otherClusters(),
+                new ConnectionProbe(
+                        host.connections(),
+                        host.tls(),
+                        dialer,
+                        host.network().tcp(),
+                        host.probeExecutor(),
+                        host.time()),
+                new OwnAddresses(host.settings()::current, host.connections(), dialer, host.network(), host.time()),
+                new LinkProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
+                new RecentEvents(host.unit()),
+                monitors,
+                reports.localChecks().preflight(),
+                reports.localChecks().guard(),
+                reports);
+    }
 
     @Override
     public HealthObservation complete(HealthObservation probed, boolean onDemand) throws InterruptedException {
         Optional<UnitState> unit = probed.unit();
         ClusterView view = probed.cluster();
-        Intent intent = operations.intent();
+        Intent intent = reports.operations().intent();
 
         // Has a member or the cluster lost writes, and is this still the cluster that clients use?
         if (onDemand) {
@@ -66,23 +81,23 @@ public record HealthPipeline(
         switchToRestoredCluster(view);
 
         // What is wrong with the members? Each source may use the findings of the earlier ones.
-        view = divergence.apply(view);
+        view = monitors.divergence().apply(view);
         view = connections.apply(view, unit, onDemand);
         view = links.apply(view, onDemand);
         view = events.apply(view, unit, disruption());
         view = view.withFindings(hostFindings(view));
-        view = addresses.apply(probed.withCluster(findings.addReported(view)));
+        view = addresses.apply(probed.withCluster(monitors.findings().addReported(view)));
 
         // Why? What has changed, what does etcd say, and what do its data and its last exit show?
-        view = evidence.apply(probed.withCluster(view), intent, onDemand);
-        view = findings.publish(view, diagnoses.findCurrent(probed.withCluster(view), intent));
+        view = monitors.evidence().apply(probed.withCluster(view), intent, onDemand);
+        view = monitors.findings().publish(view, monitors.diagnoses().findCurrent(probed.withCluster(view), intent));
 
         preflight.onHealthCheck(view, unit);
         HealthObservation result = probed.withCluster(guard.track(view, disruption()));
-        diagnoses.onHealthCheck(result, intent);
+        monitors.diagnoses().onHealthCheck(result, intent);
 
         // What is wrong, the worst first?
-        Concerns concerns = reports.concerns(result, diagnoses.findLatest(result, intent));
+        Concerns concerns = reports.concerns(result, monitors.diagnoses().findLatest(result, intent));
         reports.warnings().update(result.cluster(), concerns);
         reports.incidents().onHealthCheck(result, concerns, disruption());
         return result;
@@ -106,7 +121,7 @@ public record HealthPipeline(
                 || view.bootstrapping()
                 || preflight.latestReport().has(PreflightFinding.Kind.WRONG_DATA);
         return Stream.concat(
-                        node.findings().stream()
+                        monitors.node().findings().stream()
                                 .filter(finding -> !explained || finding.symptom() != Symptom.ETCD_CANNOT_CONNECT)
                                 .filter(finding ->
                                         view.alarms().isEmpty() || finding.symptom() != Symptom.FAILING_REQUESTS),

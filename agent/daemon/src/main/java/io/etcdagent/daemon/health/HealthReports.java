@@ -1,6 +1,11 @@
 package io.etcdagent.daemon.health;
 
+import static io.etcdagent.daemon.cluster.monitor.ClusterAccess.CALL_TIMEOUT;
+
+import io.etcdagent.daemon.cluster.ClusterServices;
+import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
@@ -37,6 +42,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -59,6 +65,33 @@ public record HealthReports(
         Verdicts verdicts,
         Spelling spelling,
         Duration staleAfter) {
+
+    /** Creates the reports. {@code listenerError} returns the TLS listener's error, if any. */
+    public static HealthReports create(
+            HostContext host,
+            ClusterServices cluster,
+            HealthMonitors monitors,
+            LocalChecks checks,
+            Operations operations,
+            Rollouts rollouts,
+            InvalidValueScanner invalidValues,
+            Supplier<Optional<String>> listenerError) {
+        Duration maxObservationAge = host.healthInterval().multipliedBy(3);
+        return new HealthReports(
+                cluster.access(),
+                monitors.diagnoses(),
+                checks,
+                new Differences(monitors.registry(), cluster.access().sharedState(), host.keys()),
+                monitors.warnings(),
+                new AgentProblems(cluster.identity(), host.tls(), listenerError, invalidValues, cluster.rollbacks()),
+                cluster.otherClusters(),
+                operations,
+                rollouts,
+                monitors.incidents(),
+                new Verdicts(host.identity(), maxObservationAge),
+                host.identity().spelling(),
+                maxObservationAge.plus(CALL_TIMEOUT));
+    }
 
     /** Reports a health check with the last diagnosis that still holds, if any. */
     public HealthReport of(HealthObservation observation) {

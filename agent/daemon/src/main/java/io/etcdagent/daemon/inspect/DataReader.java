@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.inspect;
 
+import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
@@ -12,6 +14,7 @@ import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.Durations;
@@ -162,6 +165,15 @@ public final class DataReader {
     private final LongSupplier nanoClock;
     private final PagePlanner.PageSizes sizes;
     private final Semaphore readPermits = new Semaphore(MAX_READS);
+
+    public static DataReader create(HostContext host, ClusterAccess cluster, SpaceAdvisor advisor) {
+        FileFinder file = () -> host.settings()
+                .current()
+                .map(member -> MemberFiles.databaseFile(
+                        member.settings().dataDirectory().value()));
+        return new DataReader(
+                cluster.newDataClient(), cluster::connection, new LocalDatabase(file, advisor), host.time()::nanos);
+    }
 
     /**
      * Creates a reader.

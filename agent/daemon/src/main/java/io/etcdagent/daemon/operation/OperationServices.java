@@ -1,12 +1,24 @@
 package io.etcdagent.daemon.operation;
 
+import static io.etcdagent.daemon.cluster.monitor.ClusterAccess.CALL_TIMEOUT;
+
+import io.etcdagent.daemon.cluster.ClusterServices;
+import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.assessment.AssessmentSource;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.network.PeerStreams;
 import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.EtcdctlFactory;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
+import java.net.URI;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Supplier;
 
 /**
  * What all operations work with.
@@ -23,4 +35,72 @@ public record OperationServices(
         Keys keys,
         Coordination coordination,
         MemberLifecycle lifecycle,
-        GateCheck gates) {}
+        GateCheck gates) {
+
+    /**
+     * Creates the services.
+     *
+     * @param verifyTimeout how long a started member may take to become healthy
+     */
+    public static OperationServices create(
+            HostContext host,
+            ClusterServices cluster,
+            PreflightServices preflight,
+            AssessmentSource assessor,
+            Advisor advisor,
+            PeerStreams peerStreams,
+            EtcdctlFactory etcdctl,
+            Supplier<RestartLock.Listener> lockListeners,
+            Duration verifyTimeout) {
+        LocalEtcd localEtcd = new LocalEtcd(
+                host.unit(),
+                host.connections(),
+                host.settings()::endpoint,
+                () -> findListenUrls(host),
+                etcdctl,
+                preflight::checkForGate,
+                preflight.monitor()::checkWal,
+                preflight.pendingRestart()::check,
+                cluster.identity()::configuredMember,
+                cluster.identity()::node,
+                cluster::latestView,
+                host.name());
+        ClusterObserver observer = cluster.access().health()::refreshOrUnknown;
+        EtcdFailover etcd = cluster.access().coordinationClient();
+        Coordination coordination = new Coordination(
+                new RestartLock(etcd, host.keys(), host.time(), RestartLock.LEASE_TTL, CALL_TIMEOUT, lockListeners),
+                new DisruptionRecord(etcd, host.keys(), CALL_TIMEOUT),
+                preflight.store());
+        MemberLifecycle lifecycle = new MemberLifecycle(
+                localEtcd,
+                observer,
+                assessor,
+                host.connections(),
+                peerStreams,
+                coordination,
+                verifyTimeout,
+                host.time());
+        GateCheck gates = new GateCheck(localEtcd, observer, assessor, coordination);
+        return new OperationServices(
+                localEtcd,
+                observer,
+                assessor,
+                advisor,
+                host.connections(),
+                etcd,
+                host.keys(),
+                coordination,
+                lifecycle,
+                gates);
+    }
+
+    /** Returns etcd's listen URLs, except at addresses that this host no longer has, which another may be using. */
+    private static List<URI> findListenUrls(HostContext host) {
+        URI endpoint = host.settings().endpoint();
+        List<URI> urls = host.settings()
+                .current()
+                .map(member -> member.listenUrls(endpoint))
+                .orElse(List.of(endpoint));
+        return urls.stream().filter(host.network()::isLocal).toList();
+    }
+}

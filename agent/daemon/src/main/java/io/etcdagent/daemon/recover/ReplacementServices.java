@@ -1,11 +1,15 @@
 package io.etcdagent.daemon.recover;
 
+import io.etcdagent.daemon.cluster.ClusterServices;
+import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.assessment.DataInspector;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.grpc.Credentials;
+import io.etcdagent.daemon.etcd.settings.SettingsSource;
+import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.preflight.Preflight;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
@@ -31,4 +35,31 @@ public record ReplacementServices(
         OtherClusterDetector otherClusters,
         RollbackDetector rollbacks,
         Supplier<Optional<LatestBackup>> latestBackup,
-        Function<ClusterView, DisruptionRecord> recordOf) {}
+        Function<ClusterView, DisruptionRecord> recordOf) {
+
+    public static ReplacementServices create(
+            HostContext host,
+            ClusterServices cluster,
+            Preflight preflight,
+            Credentials credentials,
+            Supplier<Optional<LatestBackup>> latestBackup) {
+        SettingsSource settings = host.settings();
+        // An uncertain location could make the agent move the wrong directory.
+        Optional<DataDirectory> data = settings.current()
+                .filter(member -> member.settings().dataDirectory().certain())
+                .map(member ->
+                        new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
+        return new ReplacementServices(
+                new MemberData(data),
+                new StagingEtcd(settings::readNextStart, settings.current(), host.launcher()),
+                new RebuildParticipant(data),
+                credentials,
+                cluster.inspector(),
+                new PeerCheck(settings::discover, host.network(), host.time()),
+                preflight,
+                cluster.otherClusters(),
+                cluster.rollbacks(),
+                latestBackup,
+                cluster.access()::disruptionRecordOf);
+    }
+}

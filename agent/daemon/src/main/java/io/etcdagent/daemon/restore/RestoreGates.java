@@ -23,7 +23,7 @@ import java.util.Set;
 import java.util.stream.Collectors;
 
 /** The gates that decide whether restored data would work on a host, and whether its old member may come back. */
-public final class RestoreGates {
+final class RestoreGates {
 
     private RestoreGates() {}
 

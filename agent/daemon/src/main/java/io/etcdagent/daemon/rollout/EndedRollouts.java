@@ -12,7 +12,7 @@ import org.slf4j.LoggerFactory;
  * Tracks the IDs of the rollouts that have ended. The IDs are stored outside etcd, because restoring a snapshot can
  * make an ended rollout appear active again. Not thread-safe.
  */
-public final class EndedRollouts {
+final class EndedRollouts {
 
     private static final Logger log = LoggerFactory.getLogger(EndedRollouts.class);
     private static final int MAX_IDS = 100;
@@ -25,7 +25,7 @@ public final class EndedRollouts {
      *
      * @param file the file with one ID per line, or empty to keep the IDs in memory only
      */
-    public EndedRollouts(Optional<AtomicFile> file) {
+    EndedRollouts(Optional<AtomicFile> file) {
         this.file = file;
         try {
             if (file.isPresent()) {

@@ -51,7 +51,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Plans and starts rollouts: selects the members and checks that the whole cluster is ready. */
-public final class RolloutPlanner {
+final class RolloutPlanner {
 
     /**
      * How long to wait for missing agents, because a newly installed agent takes a moment to register. Well below the

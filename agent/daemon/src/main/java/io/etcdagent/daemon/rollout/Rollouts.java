@@ -1,10 +1,15 @@
 package io.etcdagent.daemon.rollout;
 
+import static io.etcdagent.daemon.cluster.monitor.ClusterAccess.CALL_TIMEOUT;
+
+import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.SharedState;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.DedupLogger;
 import io.etcdagent.daemon.host.time.Loop;
@@ -15,6 +20,7 @@ import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException.Reason;
+import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
@@ -84,23 +90,21 @@ public final class Rollouts implements AutoCloseable {
      * @param gateTimeout how long a step waits for its gates to pass
      */
     public Rollouts(
-            RolloutStore store,
+            HostContext host,
+            SharedState shared,
             AgentRegistry registry,
             Operations operations,
             OperationServices services,
-            Time time,
-            EndedRollouts endedRollouts,
-            RolloutHistory localHistory,
-            PreflightSurvey survey,
+            PreflightMonitor preflight,
             Duration gateTimeout) {
-
-        this.survey = survey;
-
-        this.endedRollouts = endedRollouts;
-        this.localHistory = localHistory;
-        this.store = store;
+        this.time = host.time();
+        this.store = new RolloutStore(services.etcd(), shared, host.keys(), CALL_TIMEOUT, time);
+        this.survey = new PreflightSurvey(shared, host.keys(), CALL_TIMEOUT, registry, preflight, time);
+        this.endedRollouts = new EndedRollouts(
+                Optional.of(new AtomicFile(host.stateDirectory().resolve("ended-rollouts"))));
+        this.localHistory = new RolloutHistory(host.stateDirectory().resolve("rollouts.json"));
         this.node = services.localEtcd()::node;
-        this.time = time;
+
         this.loop = new Loop("rollout", this::poll, time);
         this.planner = new RolloutPlanner(
                 store,
@@ -112,7 +116,6 @@ public final class Rollouts implements AutoCloseable {
                 time);
         this.worker = new RolloutWorker(store, registry, operations, services, time, gateTimeout, loop::wake);
         store.addListener(loop::wake);
-
         survey.addListener(loop::wake);
     }
 

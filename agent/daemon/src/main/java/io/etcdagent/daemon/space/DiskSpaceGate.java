@@ -25,7 +25,7 @@ import java.util.Set;
  * Checks that a member's disk has room for the temporary database file that a defragmentation writes. Without enough
  * space, etcd versions before 3.6 may panic, and the partial file fills the disk (etcd issues 15001 and 18810).
  */
-public final class DiskSpaceGate {
+final class DiskSpaceGate {
 
     private static final String FREE_SPACE_REMEDY = "Free up disk space or grow the file system.";
 

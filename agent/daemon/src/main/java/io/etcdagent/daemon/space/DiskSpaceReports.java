@@ -3,9 +3,12 @@ package io.etcdagent.daemon.space;
 import static io.etcdagent.daemon.cluster.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
+import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
@@ -14,6 +17,7 @@ import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.settings.SettingsSource;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.datadir.MemberFiles;
@@ -59,6 +63,17 @@ public final class DiskSpaceReports implements AutoCloseable {
     private final Supplier<Optional<LeaseId>> lease;
     private final Loop loop;
 
+    public static DiskSpaceReports create(HostContext host, ClusterAccess cluster, AgentRegistry registry) {
+        return new DiskSpaceReports(
+                cluster.sharedState(),
+                host.keys(),
+                meter(host.settings()),
+                cluster::latestView,
+                registry::lease,
+                host.healthInterval(),
+                host.time());
+    }
+
     /**
      * Creates the publisher.
      *
@@ -91,12 +106,12 @@ public final class DiskSpaceReports implements AutoCloseable {
      * Returns a function that measures the usable space on the database file's file system, or returns empty if the file
      * does not exist. It keeps the file store, because finding one reads the whole mount table.
      */
-    public static Supplier<OptionalLong> meter(Supplier<Optional<Path>> dataDirectory) {
+    public static Supplier<OptionalLong> meter(SettingsSource settings) {
         AtomicReference<@Nullable FileStore> store = new AtomicReference<>();
         return () -> {
-            Path file = dataDirectory
-                    .get()
-                    .map(MemberFiles::databaseFile)
+            Path file = settings.current()
+                    .map(member -> MemberFiles.databaseFile(
+                            member.settings().dataDirectory().value()))
                     .filter(Files::exists)
                     .orElse(null);
             try {

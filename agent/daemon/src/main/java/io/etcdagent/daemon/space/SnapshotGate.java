@@ -8,7 +8,7 @@ import java.util.Optional;
 import java.util.Set;
 
 /** Checks that a member is sending no snapshot. A defragmentation would block all requests until the transfer ends. */
-public final class SnapshotGate {
+final class SnapshotGate {
     private SnapshotGate() {}
 
     public static GateView check(Optional<Boolean> sending, Set<GateId> overrides) {

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.health.resources;
 
+import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.probe.EtcdMetrics;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -14,6 +16,7 @@ import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
@@ -143,6 +146,26 @@ public final class NodeMonitor implements AutoCloseable {
                             .distinct()
                             .toList());
         }
+    }
+
+    /** Creates the monitor of this host, which also watches the expiry of the agent's own certificates. */
+    public static NodeMonitor create(
+            HostContext host,
+            ClusterAccess cluster,
+            Optional<TlsFiles> clientTls,
+            List<Path> listenerCertificates,
+            Map<Check, Double> thresholds,
+            Duration interval) {
+        return new NodeMonitor(
+                () -> Sources.of(
+                        host.settings().endpoint(), host.settings().current(), clientTls, listenerCertificates),
+                host.newHttpClient(),
+                cluster::latestView,
+                () -> cluster.health().latest().unit().map(UnitState::mainPid).orElse(0L),
+                host.unit(),
+                thresholds,
+                interval,
+                host.time());
     }
 
     /**

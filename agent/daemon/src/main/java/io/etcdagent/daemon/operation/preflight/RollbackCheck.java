@@ -29,7 +29,7 @@ import org.slf4j.LoggerFactory;
  * The evidence comes both from the health check, because a full disk keeps the agent from saving it, and from the
  * agent's state file, because the rescue timer has no agent to ask.
  */
-public final class RollbackCheck {
+final class RollbackCheck {
 
     /** The timeout for reading the WAL, which ends before the rescue timer's limit of 30 seconds. */
     private static final Duration READ_TIMEOUT = Duration.ofSeconds(20);

@@ -1,0 +1,87 @@
+package io.etcdagent.daemon.operation;
+
+import io.etcdagent.daemon.cluster.ClusterServices;
+import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.operation.preflight.PendingRestartCheck;
+import io.etcdagent.daemon.operation.preflight.Preflight;
+import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.SetupChecks;
+import io.etcdagent.daemon.operation.preflight.WalCheck;
+import io.etcdagent.daemon.operation.state.OperationStore;
+
+/** Creates the checks of etcd's next start, which the gates and the health check share. */
+public final class PreflightServices {
+
+    private final HostContext host;
+    private final ClusterServices cluster;
+    private final Preflight preflight;
+    private final OperationStore store;
+    private final PendingRestartCheck pendingRestart;
+    private final WalCheck walCheck;
+    private final PreflightMonitor monitor;
+
+    public PreflightServices(
+            HostContext host,
+            ClusterServices cluster,
+            Preflight preflight,
+            OperationStore store,
+            PendingRestartCheck pendingRestart) {
+        this.host = host;
+        this.cluster = cluster;
+        this.preflight = preflight;
+        this.store = store;
+        this.pendingRestart = pendingRestart;
+        walCheck = new WalCheck(host.settings()::current, host.time());
+        monitor = new PreflightMonitor(
+                this::rememberVolumes,
+                () -> checkForReport(cluster.latestView()),
+                () -> pendingRestart.check(cluster.access().health().runningUnit()),
+                walCheck,
+                new SetupChecks(host.unit(), cluster.identity(), host.newHttpClient()),
+                cluster.identity(),
+                host.identity().spelling(),
+                cluster::latestView,
+                host.time());
+    }
+
+    /** Runs the preflight for a gate. */
+    PreflightReport checkForGate() {
+        return preflight.check(cluster.access().checkedView()).with(walCheck.findKnown(cluster.latestView()));
+    }
+
+    /** Runs the preflight without the findings that an unfinished operation is expected to cause. */
+    public PreflightReport checkForReport(ClusterView view) {
+        return store.withoutExpectedFindings(preflight.check(view)).with(walCheck.findKnown(view));
+    }
+
+    /**
+     * Records the volumes that hold etcd's data. A missing volume is forgotten only if the member is healthy without
+     * it, which shows that its data was moved. An etcd that has started on the bare mount point may serve too, but a
+     * fresh health check detects that as a rollback. So may one whose volume was detached under it, but the WAL that has
+     * reappeared there is not its own.
+     */
+    private void rememberVolumes() {
+        host.settings()
+                .current()
+                .ifPresent(member -> Volumes.ofData(host.stateDirectory())
+                        .remember(
+                                member.settings().storageDirectories(),
+                                () -> cluster.access().isLocalMemberHealthy()
+                                        && monitor.checkWal().isEmpty()));
+    }
+
+    OperationStore store() {
+        return store;
+    }
+
+    public PendingRestartCheck pendingRestart() {
+        return pendingRestart;
+    }
+
+    public PreflightMonitor monitor() {
+        return monitor;
+    }
+}
