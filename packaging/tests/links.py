@@ -13,11 +13,13 @@ from pathlib import Path
 CODE_BLOCK = re.compile(r"^```.*?^```", re.DOTALL | re.MULTILINE)
 MARKDOWN_LINK = re.compile(r"\]\(([^():\s]+)\)")
 INSTALLED_PATH = re.compile(r"/(usr/share/doc/etcd-agent/[\w./#-]*\w)")
+CLASS_PATH = re.compile(r"`((?:[a-z]+/)+[A-Z][a-z]\w*)(?:[.](?!java)\w+)?`")
 MANUAL_SECTION = re.compile(r"\b([A-Z]{2,}(?: [A-Z]+)*)\s+in\s+(?:`|\.Xr )?(etcd-agent(?:ctl)?)[( ]([18])")
 
 # Joins the parts of a Java string that spans several lines.
 CONCATENATION = re.compile(r'"\s*\+\s*"')
 
+ROOT_PACKAGES = [Path(f"agent/{module}/src/main/java/io/etcdagent/{module}") for module in ("daemon", "ctl")]
 SHIPPED_SOURCES = ["agent/*/src/main", "protocol/src/main", "systemd/src/main", "packaging/packages", "packaging/docs"]
 
 
@@ -49,6 +51,13 @@ def check_documents(documents):
             yield document, link, resolves(link, document.parent, document)
 
 
+def check_classes(documents):
+    """Does the same for the classes that are named with their package, such as `operation/SafeStop`."""
+    for document in documents:
+        for name in CLASS_PATH.findall(read(document)):
+            yield document, name, any((root / f"{name}.java").exists() for root in ROOT_PACKAGES)
+
+
 def check_messages(package):
     """Does the same for the installed files and the sections of manuals that anything in the package names."""
     for source in (path for pattern in SHIPPED_SOURCES for path in Path().glob(pattern + "/**/*") if path.is_file()):
@@ -64,6 +73,7 @@ def main(package):
     groups = [
         list(check_documents(in_source)),
         list(check_documents(package.glob("usr/share/doc/etcd-agent/*.md"))),
+        list(check_classes(in_source)),
         list(check_messages(package)),
     ]
     if not all(groups):

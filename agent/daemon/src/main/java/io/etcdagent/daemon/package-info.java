@@ -1,8 +1,6 @@
 /**
- * The daemon's entry point and wiring. {@link Main} reads the settings, {@link Daemon} adds the listeners and the
- * watchdog to an {@link Agent}, and that creates all other components.
- *
- * <p>A subpackage depends only on those that {@code LayersTest} lists after it.
+ * The daemon's entry point. {@link Main} reads the settings, {@link Daemon} adds the listeners and the watchdog to an {@link
+ * Agent}, and that starts and closes the features. {@code LayersTest} says which of their packages may use which.
  */
 @NullMarked
 package io.etcdagent.daemon;

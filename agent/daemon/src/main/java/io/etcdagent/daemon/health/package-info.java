@@ -1,6 +1,6 @@
 /**
- * The health check, from the probe of the members to the report. Start with {@link HealthPipeline}, which ends in
- * {@link HealthReports}.
+ * Says what is wrong, why, and what to do next. Start with {@link HealthPipeline}, which ends in {@link HealthReports}. Nothing
+ * that stops etcd imports this package.
  */
 @NullMarked
 package io.etcdagent.daemon.health;

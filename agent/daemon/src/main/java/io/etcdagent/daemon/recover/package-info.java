@@ -1,6 +1,6 @@
 /**
- * Operations that replace the local member (recover, join) or its whole cluster (rebuild), and the acceptance of a
- * restore that was performed without the agents. They move old data aside instead of deleting it.
+ * Gives this host a new member with a copy of the cluster's data: {@link RecoverOperation} in place of its broken one, and
+ * {@link JoinOperation} in any cluster. Their gates are here too. Old data is moved aside, not deleted.
  */
 @NullMarked
 package io.etcdagent.daemon.recover;

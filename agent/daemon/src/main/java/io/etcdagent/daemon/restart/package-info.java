@@ -1,5 +1,5 @@
 /**
- * The procedures that restart, stop and start the local member. They keep its data and its identity.
+ * Restarts, stops and starts the local member, also for a reboot or an upgrade. It keeps its data and its identity.
  */
 @NullMarked
 package io.etcdagent.daemon.restart;

@@ -1,6 +1,6 @@
 /**
- * Operations that shrink etcd's database file without stopping etcd. {@link DefragmentOperation} does so for the local
- * member, and {@link ClearAlarmOperation} for a cluster with a NOSPACE alarm.
+ * Shrinks etcd's database file, and plans how. {@link DefragmentOperation} does so for the local member, and {@link
+ * ClearAlarmOperation} for a cluster with a NOSPACE alarm.
  */
 @NullMarked
 package io.etcdagent.daemon.space;

@@ -1,6 +1,6 @@
 /**
  * Finds what only a series of health checks shows: long absences, repeated exits and elections, and data that differs.
- * A single check belongs in {@code observation.probe}.
+ * A single check belongs in {@code cluster.probe}.
  */
 @NullMarked
 package io.etcdagent.daemon.cluster.history;

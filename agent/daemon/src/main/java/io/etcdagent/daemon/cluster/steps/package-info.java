@@ -1,5 +1,5 @@
 /**
- * The steps and etcdctl commands that the planner, the gates and the operations share. The {@code spelling} package
+ * The steps and etcdctl commands that the planner, the gates and the operations share. The {@code host.spelling} package
  * turns them into command lines.
  */
 @NullMarked

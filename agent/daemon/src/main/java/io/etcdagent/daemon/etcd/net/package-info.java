@@ -1,6 +1,6 @@
 /**
  * Reaches etcd's ports without gRPC: plain connections, HTTP requests and the kernel's TCP statistics. What the results
- * mean is decided in {@code observation}.
+ * mean is decided in {@code cluster}.
  */
 @NullMarked
 package io.etcdagent.daemon.etcd.net;

@@ -1,6 +1,6 @@
 /**
- * The conditions for stopping etcd ({@link StopGates}), for accepting a member after its start ({@link StartGates}),
- * and for membership changes, rebuilds and the clearing of the NOSPACE alarm. Gates perform no I/O; the operations
+ * The conditions for stopping etcd ({@link StopGates}) and for accepting a member after its start ({@link StartGates}).
+ * Gates that only one feature has are in its package. Gates perform no I/O; the operations
  * collect their input.
  *
  * <p>A restart checks its gates three times, because the cluster can change in between:
