@@ -16,6 +16,7 @@ import io.etcdagent.protocol.Routes;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -77,6 +78,6 @@ final class LogAccessTest {
 
     private Response get(String path, Role role) {
         return new Router(api.routes(), "try sudo", new AuditLog(System::nanoTime))
-                .handle(new Request("GET", path, Map.of(), "", new Caller("uid=7", role)));
+                .handle(new Request("GET", path, Map.of(), "", Optional.empty(), new Caller("uid=7", role)));
     }
 }

@@ -84,7 +84,8 @@ class RestartLockSimulationTest {
                             .toList(),
                     Duration.ofSeconds(3),
                     time::nanos);
-            RestartLock lock = new RestartLock(members, KEYS, time, RestartLock.LEASE_TTL, CALL_TIMEOUT);
+            RestartLock lock = new RestartLock(
+                    members, KEYS, time, RestartLock.LEASE_TTL, CALL_TIMEOUT, () -> new RestartLock.Listener() {});
             DisruptionRecord record = new DisruptionRecord(members, KEYS, CALL_TIMEOUT);
             while (true) {
                 try {

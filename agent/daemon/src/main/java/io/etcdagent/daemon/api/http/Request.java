@@ -42,11 +42,7 @@ public final class Request {
      * @param headers a case-insensitive map of the headers
      * @param body the body, or an empty string
      */
-    public Request(String method, String target, Map<String, String> headers, String body, Caller caller) {
-        this(method, target, headers, body, Optional.empty(), caller);
-    }
-
-    Request(
+    public Request(
             String method,
             String target,
             Map<String, String> headers,

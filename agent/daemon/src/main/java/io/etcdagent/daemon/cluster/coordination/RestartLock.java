@@ -103,11 +103,6 @@ public final class RestartLock {
     private final Duration callTimeout;
     private final Supplier<Listener> listenerFactory;
 
-    /** Creates a lock without a listener. */
-    public RestartLock(EtcdFailover etcd, Keys keys, Time time, Duration leaseTtl, Duration callTimeout) {
-        this(etcd, keys, time, leaseTtl, callTimeout, () -> new Listener() {});
-    }
-
     /**
      * Creates a lock.
      *

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.api.FakeAgentApi;
 import io.etcdagent.testkit.LogCapture;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.AfterEach;
@@ -52,6 +53,7 @@ class AuditLogTest {
                 "/v1/operations/5f3a",
                 Map.of(),
                 "x\nuid=0 role=operate\u001b[2J\u202e",
+                Optional.empty(),
                 caller("uid=7", 1, Role.OBSERVE)));
 
         assertLastLineContains("uid=7 pid=1 role=observe DELETE /v1/operations/5f3a x?uid=0 role=operate?[2J? -> 403");
@@ -135,11 +137,11 @@ class AuditLogTest {
     }
 
     private static Request getKeys(Caller caller) {
-        return new Request("GET", "/v1/keys?prefix=x", Map.of(), "", caller);
+        return new Request("GET", "/v1/keys?prefix=x", Map.of(), "", Optional.empty(), caller);
     }
 
     private static Request delete(String target, Caller caller) {
-        return new Request("DELETE", target, Map.of(), "", caller);
+        return new Request("DELETE", target, Map.of(), "", Optional.empty(), caller);
     }
 
     private static Caller caller(String client, int pid, Role role) {

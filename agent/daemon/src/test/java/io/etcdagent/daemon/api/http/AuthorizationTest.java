@@ -13,6 +13,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import org.junit.jupiter.api.Test;
 
@@ -116,7 +117,8 @@ class AuthorizationTest {
         Router router = new Router(List.of(route), "try sudo", new AuditLog(System::nanoTime));
         String path = route.path().replace("{id}", "5f3a").replace("{key}", "%2Fa");
         Map<String, String> headers = Map.of("Content-Type", "application/json");
-        Request request = new Request(route.method().name(), path, headers, "", new Caller("uid=1 pid=1", role));
+        Request request = new Request(
+                route.method().name(), path, headers, "", Optional.empty(), new Caller("uid=1 pid=1", role));
         return ((Response.Document) router.handle(request)).status();
     }
 

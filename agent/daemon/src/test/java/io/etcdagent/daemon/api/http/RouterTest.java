@@ -8,6 +8,7 @@ import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
@@ -54,7 +55,7 @@ class RouterTest {
             headers.put(namesAndValues[i], namesAndValues[i + 1]);
         }
         Caller caller = new Caller("test-caller", Role.OPERATE);
-        return (Response.Document) router.handle(new Request(method, target, headers, "{}", caller));
+        return (Response.Document) router.handle(new Request(method, target, headers, "{}", Optional.empty(), caller));
     }
 
     @Test

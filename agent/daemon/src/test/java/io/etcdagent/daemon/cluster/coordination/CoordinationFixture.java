@@ -55,7 +55,7 @@ final class CoordinationFixture implements AutoCloseable {
     }
 
     RestartLock lock(Duration leaseTtl, Time time) {
-        return new RestartLock(etcd(), keys, time, leaseTtl, CALL_TIMEOUT);
+        return new RestartLock(etcd(), keys, time, leaseTtl, CALL_TIMEOUT, () -> new RestartLock.Listener() {});
     }
 
     DisruptionRecord record() {

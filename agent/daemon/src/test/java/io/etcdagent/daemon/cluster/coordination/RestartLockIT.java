@@ -127,7 +127,8 @@ final class RestartLockIT {
                 fixture.keys(),
                 new SystemTime(),
                 SHORT_TTL,
-                CoordinationFixture.CALL_TIMEOUT);
+                CoordinationFixture.CALL_TIMEOUT,
+                () -> new RestartLock.Listener() {});
         RestartLock.Claim claim = partitioned.join(CoordinationFixture.claimant("partitioned"));
         assertTrue(acquire(claim, new RecordingWaitHandler()));
         follower.pause();
@@ -139,7 +140,8 @@ final class RestartLockIT {
                     fixture.keys(),
                     new SystemTime(),
                     LONG_TTL,
-                    CoordinationFixture.CALL_TIMEOUT);
+                    CoordinationFixture.CALL_TIMEOUT,
+                    () -> new RestartLock.Listener() {});
             Await.until("the lease expires", LONG_TTL, observer::queue, queue -> !queue.contains(claim.lockKey()));
             assertTrue(claim.isLost(), "the holder still relies on an expired lease");
         } finally {

@@ -93,7 +93,13 @@ public final class TestEngine {
                 () -> ClusterFixture.of(3).cluster(),
                 EngineFixture.NODE.host());
         this.coordination = new Coordination(
-                new RestartLock(etcd, EngineFixture.KEYS, time, Duration.ofSeconds(30), fixture.callTimeout()),
+                new RestartLock(
+                        etcd,
+                        EngineFixture.KEYS,
+                        time,
+                        Duration.ofSeconds(30),
+                        fixture.callTimeout(),
+                        () -> new RestartLock.Listener() {}),
                 new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
                 store);
         this.lifecycle = new MemberLifecycle(
