@@ -100,26 +100,12 @@ public record AgentApi(
                 cluster.otherClusters(),
                 cluster.rollbacks(),
                 reports.rollouts()::abortActive);
-        AgentMetrics metrics = new AgentMetrics(
-                host.identity().agentVersion(),
-                counters,
-                access.health(),
-                reports::of,
-                monitors.node(),
-                access.sharedState(),
-                reports.operations(),
-                reports.rollouts(),
-                backups);
+        AgentMetrics metrics = new AgentMetrics(host.identity().agentVersion(), counters, reports);
         return new AgentApi(
                 health,
                 new OperationsApi(reports.operations(), restartCheck),
                 new RolloutsApi(reports.rollouts(), counters::recordRefusals),
-                new LockApi(
-                        coordination.lock(),
-                        coordination.record(),
-                        unlocker,
-                        access.coordinationClient(),
-                        () -> access.latestView().members()),
+                new LockApi(coordination, unlocker, access),
                 new DataApi(DataReader.create(host, access, health)),
                 acceptance::accept,
                 reports.localChecks().guard()::decide,

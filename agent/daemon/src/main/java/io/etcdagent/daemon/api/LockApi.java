@@ -7,14 +7,15 @@ import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.RestartLock;
+import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.engine.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.AlarmsView;
@@ -23,34 +24,22 @@ import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.HolderView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.UnlockRequest;
-import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.Supplier;
 
 /** Serves the restart lock, the disruption record, the live agents and the alarms. Each request reads from etcd. */
 final class LockApi implements AgentApi.Locks {
 
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
-
     private final RestartLock lock;
     private final DisruptionRecord record;
     private final DisruptionUnlocker unlocker;
-    private final EtcdFailover etcd;
-    private final Supplier<Optional<MemberList>> members;
+    private final ClusterAccess cluster;
 
-    /** Creates an instance. The {@code members} supplier provides the cached member list for resolving member names. */
-    LockApi(
-            RestartLock lock,
-            DisruptionRecord record,
-            DisruptionUnlocker unlocker,
-            EtcdFailover etcd,
-            Supplier<Optional<MemberList>> members) {
-        this.lock = lock;
-        this.record = record;
+    LockApi(Coordination coordination, DisruptionUnlocker unlocker, ClusterAccess cluster) {
+        this.lock = coordination.lock();
+        this.record = coordination.record();
         this.unlocker = unlocker;
-        this.etcd = etcd;
-        this.members = members;
+        this.cluster = cluster;
     }
 
     @Override
@@ -101,8 +90,8 @@ final class LockApi implements AgentApi.Locks {
     @Override
     public AlarmsView alarms() throws ApiException {
         try {
-            List<Alarm> alarms = etcd.call(CALL_TIMEOUT, EtcdConnection::alarms);
-            Optional<MemberList> memberList = members.get();
+            List<Alarm> alarms = cluster.coordinationClient().call(ClusterAccess.CALL_TIMEOUT, EtcdConnection::alarms);
+            Optional<MemberList> memberList = cluster.latestView().members();
             return new AlarmsView(
                     alarms.stream().map(alarm -> toView(alarm, memberList)).toList());
         } catch (EtcdException e) {

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.api.metrics;
 
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
-import io.etcdagent.daemon.cluster.coordination.SharedState;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
 import io.etcdagent.daemon.cluster.view.ClusterView;
@@ -13,11 +12,11 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.daemon.health.HealthReports;
 import io.etcdagent.daemon.health.resources.NodeMeasurements;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.health.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.PendingWork;
-import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.HealthReport;
@@ -39,7 +38,6 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.function.Function;
 
 /**
  * Renders the metrics page from the components' cached state. A scrape takes about a millisecond and makes no call to
@@ -51,59 +49,36 @@ public final class AgentMetrics {
 
     private final String version;
     private final EventCounters counters;
-    private final HealthMonitor health;
-    private final Function<HealthObservation, HealthReport> report;
-    private final NodeMonitor node;
-    private final SharedState sharedState;
-    private final Operations operations;
-    private final Rollouts rollouts;
-    private final Backups backups;
+    private final HealthReports reports;
 
-    /**
-     * Creates the renderer.
-     *
-     * @param report builds the same health report as the API, and must not block
-     */
-    public AgentMetrics(
-            String version,
-            EventCounters counters,
-            HealthMonitor health,
-            Function<HealthObservation, HealthReport> report,
-            NodeMonitor node,
-            SharedState sharedState,
-            Operations operations,
-            Rollouts rollouts,
-            Backups backups) {
+    public AgentMetrics(String version, EventCounters counters, HealthReports reports) {
         this.version = version;
         this.counters = counters;
-        this.health = health;
-        this.report = report;
-        this.node = node;
-        this.sharedState = sharedState;
-        this.operations = operations;
-        this.rollouts = rollouts;
-        this.backups = backups;
+        this.reports = reports;
     }
 
     /** Returns the page in the Prometheus text format, version 0.0.4. */
     public String render() {
+        HealthMonitor health = reports.cluster().health();
+        NodeMonitor node = reports.localChecks().node();
+        Rollouts rollouts = reports.rollouts();
         PrometheusText page = new PrometheusText();
         page.put("etcd_agent_build_info", 1, version);
         HealthObservation observation = health.latest();
         page.put("etcd_agent_health_age_seconds", health.age(observation));
         if (health.hasChecked()) {
-            writeHealth(page, observation, report.apply(observation));
+            writeHealth(page, observation, reports.of(observation));
         } else {
             page.put("etcd_agent_health_stale", true);
         }
         page.put("etcd_agent_measurement_age_seconds", node.age());
         node.latest().ifPresent(measurements -> writeMeasurements(page, measurements));
         counters.writeTo(page);
-        writeDisruption(page, sharedState.disruption());
-        writePendingWork(page, operations.pendingWork());
+        writeDisruption(page, reports.cluster().sharedState().disruption());
+        writePendingWork(page, reports.operations().pendingWork());
         rollouts.latest().ifPresent(latest -> writeRollout(page, latest));
         page.put("etcd_agent_rollout_unsupported", rollouts.formatError().isPresent());
-        backups.status().ifPresent(status -> writeBackups(page, status));
+        reports.localChecks().backups().status().ifPresent(status -> writeBackups(page, status));
         writeProcessMetrics(page);
         return page.text();
     }
