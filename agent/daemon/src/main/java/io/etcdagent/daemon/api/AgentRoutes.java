@@ -24,6 +24,7 @@ import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.Durations;
+import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.NextStep;
@@ -92,7 +93,7 @@ public final class AgentRoutes {
                         Routes.GUARD,
                         request -> agent.guard()
                                 .decide(
-                                        RequestParser.parseGuard(request),
+                                        RequestParser.read(request, GuardRequest.class),
                                         request.caller().name())),
                 new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
                 get(
@@ -252,7 +253,7 @@ public final class AgentRoutes {
     }
 
     private Response startBackup(Request request) throws ApiException {
-        BackupRequest body = RequestParser.parseBackup(request);
+        BackupRequest body = RequestParser.read(request, BackupRequest.class);
         try {
             return document(202, agent.backupStarter().start(body));
         } catch (RequestRefusedException e) {

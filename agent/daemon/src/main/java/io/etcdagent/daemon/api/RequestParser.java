@@ -8,8 +8,6 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.Sha256;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.protocol.AcceptRollbackRequest;
-import io.etcdagent.protocol.BackupRequest;
-import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -128,14 +126,6 @@ final class RequestParser {
         require(FieldRules.isId(requestId), "\"requestId\" must be a short word of letters, digits and hyphens.");
     }
 
-    static BackupRequest parseBackup(Request request) throws ApiException {
-        return read(request, BackupRequest.class);
-    }
-
-    static GuardRequest parseGuard(Request request) throws ApiException {
-        return read(request, GuardRequest.class);
-    }
-
     static UnlockRequest parseUnlock(Request request) throws ApiException {
         UnlockRequest unlock = read(request, UnlockRequest.class);
         checkReason(unlock.reason());
@@ -166,7 +156,7 @@ final class RequestParser {
         return HexFormat.of().formatHex(Sha256.newDigest().digest(text.getBytes(StandardCharsets.UTF_8)));
     }
 
-    private static <T extends Record> T read(Request request, Class<T> type) throws ApiException {
+    static <T extends Record> T read(Request request, Class<T> type) throws ApiException {
         try {
             return Messages.readStrict(request.body().getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {

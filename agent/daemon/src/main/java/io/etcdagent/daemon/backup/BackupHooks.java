@@ -13,7 +13,6 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
@@ -157,12 +156,12 @@ public final class BackupHooks {
 
     private List<String> listHooks() throws UnitException {
         try (Stream<Path> files = Files.list(directory)) {
-            return new ArrayList<>(files.filter(BackupHooks::isHook)
+            return files.filter(BackupHooks::isHook)
                     .map(file -> String.valueOf(file.getFileName()))
                     .sorted()
-                    .toList());
+                    .toList();
         } catch (NoSuchFileException e) {
-            return new ArrayList<>();
+            return List.of();
         } catch (IOException e) {
             throw new UnitException("cannot list the directory: " + e, e);
         }

@@ -473,8 +473,7 @@ public final class Backups implements AutoCloseable {
 
     private Optional<String> findBlocker() {
         ClusterView view = cluster.get();
-        long bytes =
-                view.localId().flatMap(view::status).map(MemberStatus::dbSize).orElseGet(view::maxDbSize);
+        long bytes = view.localStatus().map(MemberStatus::dbSize).orElseGet(view::maxDbSize);
         return files.blocker(bytes);
     }
 

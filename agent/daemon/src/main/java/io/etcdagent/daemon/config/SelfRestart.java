@@ -58,7 +58,7 @@ public final class SelfRestart {
 
     private void updateConfig(UnitState state, boolean onDemand) {
         ClusterView view = latestView.get();
-        config.update(state.mainPid(), view.localId().flatMap(view::status).isPresent(), onDemand);
+        config.update(state.mainPid(), view.localStatus().isPresent(), onDemand);
     }
 
     /** Requests a restart if the agent can no longer connect to a running etcd with its TLS files. */

@@ -35,6 +35,7 @@ import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.concurrent.Semaphore;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 
 /**
  * Executes data queries and writes the results to an {@link Output}. If an {@link EtcdException} is thrown after the
@@ -138,13 +139,6 @@ public final class DataReader {
         EtcdConnection find(String member) throws EtcdException;
     }
 
-    /** Locates the local member's database file. */
-    public interface FileFinder {
-
-        /** Returns the file according to etcd's settings, or empty if they are unknown. It may be the wrong one. */
-        Optional<Path> find();
-    }
-
     /** Judges the size of a database. */
     public interface SpaceAdvisor {
 
@@ -155,8 +149,12 @@ public final class DataReader {
         List<NextStep> spaceSteps(SpaceUsage usage);
     }
 
-    /** What this host knows of its member's database, besides what etcd's API tells. */
-    public record LocalDatabase(FileFinder file, SpaceAdvisor advisor) {}
+    /**
+     * What this host knows of its member's database, besides what etcd's API tells.
+     *
+     * @param file returns the file according to etcd's settings, or empty if they are unknown. It may be the wrong one.
+     */
+    public record LocalDatabase(Supplier<Optional<Path>> file, SpaceAdvisor advisor) {}
 
     private final EtcdFailover members;
     private final MemberFinder finder;
@@ -167,7 +165,7 @@ public final class DataReader {
     private final Semaphore readPermits = new Semaphore(MAX_READS);
 
     public static DataReader create(HostContext host, ClusterAccess cluster, SpaceAdvisor advisor) {
-        FileFinder file = () -> host.settings()
+        Supplier<Optional<Path>> file = () -> host.settings()
                 .current()
                 .map(member -> MemberFiles.databaseFile(
                         member.settings().dataDirectory().value()));
@@ -275,7 +273,7 @@ public final class DataReader {
         try {
             return HeldSnapshot.read(
                             member,
-                            local.file().find(),
+                            local.file().get(),
                             timeout,
                             store -> store.boundedHistory(revision, key, MAX_HISTORY_BYTES, checkDeadline))
                     .orElseThrow(() -> new EtcdException(

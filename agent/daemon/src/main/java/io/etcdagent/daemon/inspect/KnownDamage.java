@@ -2,7 +2,9 @@ package io.etcdagent.daemon.inspect;
 
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.host.files.Fingerprint;
+import java.nio.file.Path;
 import java.util.Optional;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -12,10 +14,10 @@ import org.jspecify.annotations.Nullable;
 final class KnownDamage {
     private record Damage(Optional<Object> inode, String message) {}
 
-    private final DataReader.FileFinder file;
+    private final Supplier<Optional<Path>> file;
     private volatile @Nullable Damage damage;
 
-    KnownDamage(DataReader.FileFinder file) {
+    KnownDamage(Supplier<Optional<Path>> file) {
         this.file = file;
     }
 
@@ -35,6 +37,6 @@ final class KnownDamage {
     }
 
     private Optional<Object> readInode() {
-        return file.find().map(Fingerprint::of).map(found -> found.attributes().get("ino"));
+        return file.get().map(Fingerprint::of).map(found -> found.attributes().get("ino"));
     }
 }

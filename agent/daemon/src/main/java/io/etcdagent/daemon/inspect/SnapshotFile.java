@@ -47,11 +47,7 @@ public final class SnapshotFile {
     public SnapshotFile(Path path, Time time) {
         this.time = time;
         this.path = path;
-        Path parent = path.getParent();
-        if (parent == null) {
-            throw new IllegalArgumentException(path + " has no parent directory");
-        }
-        this.directory = parent;
+        this.directory = AtomicFile.requireParent(path);
     }
 
     /**

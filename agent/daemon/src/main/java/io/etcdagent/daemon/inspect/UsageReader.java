@@ -87,7 +87,7 @@ final class UsageReader {
         try {
             usage = HeldSnapshot.read(
                     scanner.member(),
-                    local.file().find(),
+                    local.file().get(),
                     timeout,
                     store -> store.usage(OptionalLong.of(revision), query.prefix(), query.depth(), progress));
         } catch (HeldSnapshot.DamageException e) {

@@ -4,7 +4,6 @@ import io.etcdagent.daemon.host.files.AtomicFile;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -17,22 +16,14 @@ final class EndedRollouts {
     private static final Logger log = LoggerFactory.getLogger(EndedRollouts.class);
     private static final int MAX_IDS = 100;
 
-    private final Optional<AtomicFile> file;
+    private final AtomicFile file;
     private final List<String> ids = new ArrayList<>();
 
-    /**
-     * Loads the IDs.
-     *
-     * @param file the file with one ID per line, or empty to keep the IDs in memory only
-     */
-    EndedRollouts(Optional<AtomicFile> file) {
+    /** Loads the IDs from the file, which has one per line. */
+    EndedRollouts(AtomicFile file) {
         this.file = file;
         try {
-            if (file.isPresent()) {
-                file.get()
-                        .read()
-                        .ifPresent(content -> ids.addAll(content.lines().toList()));
-            }
+            file.read().ifPresent(content -> ids.addAll(content.lines().toList()));
         } catch (IOException e) {
             log.warn("Cannot read the IDs of ended rollouts: {}", e.toString());
         }
@@ -49,9 +40,7 @@ final class EndedRollouts {
         ids.add(id);
         ids.subList(0, Math.max(0, ids.size() - MAX_IDS)).clear();
         try {
-            if (file.isPresent()) {
-                file.get().write(String.join("\n", ids));
-            }
+            file.write(String.join("\n", ids));
         } catch (IOException e) {
             log.warn("Cannot record that rollout {} has ended: {}", id, e.toString());
         }

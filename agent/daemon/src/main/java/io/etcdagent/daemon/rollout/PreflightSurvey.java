@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.rollout;
 
+import static io.etcdagent.daemon.cluster.monitor.ClusterAccess.CALL_TIMEOUT;
+
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
@@ -90,7 +92,6 @@ public final class PreflightSurvey {
 
     private final SharedState etcd;
     private final Keys keys;
-    private final Duration callTimeout;
     private final AgentRegistry registry;
     private final PreflightMonitor monitor;
 
@@ -100,16 +101,9 @@ public final class PreflightSurvey {
     /** Kept so that a failed write does not repeat the check. Confined to the thread that calls {@link #respond}. */
     private @Nullable Answer lastAnswer;
 
-    public PreflightSurvey(
-            SharedState etcd,
-            Keys keys,
-            Duration callTimeout,
-            AgentRegistry registry,
-            PreflightMonitor monitor,
-            Time time) {
+    public PreflightSurvey(SharedState etcd, Keys keys, AgentRegistry registry, PreflightMonitor monitor, Time time) {
         this.etcd = etcd;
         this.keys = keys;
-        this.callTimeout = callTimeout;
         this.registry = registry;
         this.monitor = monitor;
 
@@ -142,7 +136,7 @@ public final class PreflightSurvey {
         Map<String, Answer> answers = new HashMap<>();
         try {
             Poller.of(time, POLL_INTERVAL).await(time.after(TIMEOUT), () -> {
-                for (KeyValue entry : etcd.list(keys.preflightAnswers(), callTimeout)) {
+                for (KeyValue entry : etcd.list(keys.preflightAnswers(), CALL_TIMEOUT)) {
                     String member =
                             entry.key().substring(keys.preflightAnswers().length());
                     FORMAT.tryRead(entry)
@@ -163,7 +157,7 @@ public final class PreflightSurvey {
             return;
         }
         try {
-            KeyValue request = etcd.get(keys.preflightRequest(), callTimeout).orElse(null);
+            KeyValue request = etcd.get(keys.preflightRequest(), CALL_TIMEOUT).orElse(null);
             if (request == null) {
                 return;
             }
@@ -213,7 +207,7 @@ public final class PreflightSurvey {
 
     /** Writes an answer unless etcd has it. The listener is also called whenever the watch is replaced. */
     private void publish(String key, String value) throws EtcdException {
-        if (!etcd.get(key, callTimeout).map(KeyValue::value).equals(Optional.of(value))) {
+        if (!etcd.get(key, CALL_TIMEOUT).map(KeyValue::value).equals(Optional.of(value))) {
             write(key, value);
         }
     }
@@ -222,7 +216,7 @@ public final class PreflightSurvey {
     private long write(String key, String value) throws EtcdException {
         LeaseId lease = registry.lease()
                 .orElseThrow(() -> new EtcdException(EtcdException.Kind.NOT_FOUND, "this agent is not registered yet"));
-        return etcd.commit(Transaction.begin().put(key, value, lease), callTimeout)
+        return etcd.commit(Transaction.begin().put(key, value, lease), CALL_TIMEOUT)
                 .revision();
     }
 }

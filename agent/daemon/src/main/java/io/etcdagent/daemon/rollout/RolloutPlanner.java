@@ -6,19 +6,18 @@ import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException.Reason;
-import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.space.SpacePlanner;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.ControlAgent;
@@ -46,7 +45,6 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -69,8 +67,8 @@ final class RolloutPlanner {
 
     private final RolloutStore store;
     private final AgentRegistry registry;
-    private final ClusterObserver observer;
-    private final Function<OperationRequest, List<GateView>> stopGates;
+    private final Operations operations;
+    private final OperationServices services;
 
     private final PreflightSurvey survey;
     private final Spelling spelling;
@@ -79,18 +77,17 @@ final class RolloutPlanner {
     RolloutPlanner(
             RolloutStore store,
             AgentRegistry registry,
-            ClusterObserver observer,
-            Function<OperationRequest, List<GateView>> stopGates,
+            Operations operations,
+            OperationServices services,
             PreflightSurvey survey,
-            Spelling spelling,
             Time time) {
         this.store = store;
         this.registry = registry;
-        this.observer = observer;
-        this.stopGates = stopGates;
+        this.operations = operations;
+        this.services = services;
 
         this.survey = survey;
-        this.spelling = spelling;
+        this.spelling = services.localEtcd().spelling();
         this.time = time;
     }
 
@@ -107,7 +104,7 @@ final class RolloutPlanner {
             if (duplicate.isPresent()) {
                 return duplicate.get();
             }
-            ClusterView cluster = observer.observeCluster();
+            ClusterView cluster = services.observer().observeCluster();
             Rollout rollout = plan(node, request, requestedBy, key, cluster);
             if (rollout.hasNothingToDo()) {
                 return rollout.end(RolloutState.SUCCEEDED, NOTHING_TO_DO, time.timestamp());
@@ -153,7 +150,7 @@ final class RolloutPlanner {
 
     /** Returns the rollout that would be started now, with the results of all gates. Does not store it. */
     RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
-        ClusterView cluster = observer.observeCluster();
+        ClusterView cluster = services.observer().observeCluster();
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
         if (plan.hasNothingToDo()) {
             return plan.asPlan(NOTHING_TO_DO, List.of());
@@ -196,7 +193,7 @@ final class RolloutPlanner {
                 + (kind == RolloutKind.DEFRAGMENT
                         ? "etcd does not defragment learners."
                         : "it has no running agent.")));
-        allMembers(cluster).stream()
+        cluster.allMembers().stream()
                 .filter(member -> !leftOut.contains(member))
                 .filter(member -> members.stream()
                         .noneMatch(planned -> planned.id().equals(member.id().hex())))
@@ -216,7 +213,7 @@ final class RolloutPlanner {
                 .members(members)
                 .build();
         List<String> memberIds = members.stream().map(RolloutMemberView::id).toList();
-        List<String> excludedIds = allMembers(cluster).stream()
+        List<String> excludedIds = cluster.allMembers().stream()
                 .map(member -> member.id().hex())
                 .filter(memberId -> !memberIds.contains(memberId))
                 .toList();
@@ -229,7 +226,7 @@ final class RolloutPlanner {
      */
     private List<Member> findLearnersToLeaveOut(RolloutKind kind, ClusterView cluster) throws RequestRefusedException {
         List<Member> learners =
-                allMembers(cluster).stream().filter(Member::learner).toList();
+                cluster.allMembers().stream().filter(Member::learner).toList();
         if (learners.isEmpty()
                 || kind == RolloutKind.DEFRAGMENT
                 || cluster.servingVoters().isEmpty()) {
@@ -287,10 +284,10 @@ final class RolloutPlanner {
             throws RequestRefusedException {
         List<String> names = request.members();
         List<Member> selected = names == null
-                ? allMembers(cluster).stream()
+                ? cluster.allMembers().stream()
                         .filter(member -> !leftOut.contains(member))
                         .toList()
-                : resolveMembers(names, allMembers(cluster));
+                : resolveMembers(names, cluster.allMembers());
         Optional<MemberId> leader = cluster.statuses()
                 .filter(MemberStatus::isLeader)
                 .map(MemberStatus::memberId)
@@ -320,10 +317,6 @@ final class RolloutPlanner {
                             : view);
         }
         return Rollout.sortMembers(members, leader);
-    }
-
-    private static List<Member> allMembers(ClusterView cluster) {
-        return cluster.members().map(MemberList::members).orElse(List.of());
     }
 
     /** Returns the members with the given names or IDs, without duplicates. */
@@ -356,11 +349,9 @@ final class RolloutPlanner {
     private List<GateView> checkGates(Rollout plan, ClusterView cluster) {
         List<String> overrides = plan.view().overrides();
         RolloutKind kind = plan.view().kind();
-        List<GateView> gates = new ArrayList<>(adaptStopGates(
-                stopGates.apply(OperationRequest.of(kind.operation()).withOverrides(overrides)),
-                kind,
-                cluster,
-                spelling));
+        OperationRequest request = OperationRequest.of(kind.operation()).withOverrides(overrides);
+        List<GateView> stopGates = operations.withPlan(services.gates().dryRun(request));
+        List<GateView> gates = new ArrayList<>(adaptStopGates(stopGates, kind, cluster, spelling));
         GateView membersHealthy = checkMembersHealthy(cluster);
         boolean localHealthy = cluster.localMember().map(cluster::isHealthy).orElse(false);
         boolean othersUnhealthy = Gate.failed(gates).stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY));
@@ -438,7 +429,7 @@ final class RolloutPlanner {
     }
 
     private static GateView checkMembersHealthy(ClusterView cluster) {
-        List<String> unhealthy = allMembers(cluster).stream()
+        List<String> unhealthy = cluster.allMembers().stream()
                 .filter(member -> !cluster.isHealthy(member))
                 .map(Member::label)
                 .toList();

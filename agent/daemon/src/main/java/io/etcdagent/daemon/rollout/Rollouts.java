@@ -99,21 +99,14 @@ public final class Rollouts implements AutoCloseable {
             Duration gateTimeout) {
         this.time = host.time();
         this.store = new RolloutStore(services.etcd(), shared, host.keys(), CALL_TIMEOUT, time);
-        this.survey = new PreflightSurvey(shared, host.keys(), CALL_TIMEOUT, registry, preflight, time);
-        this.endedRollouts = new EndedRollouts(
-                Optional.of(new AtomicFile(host.stateDirectory().resolve("ended-rollouts"))));
+        this.survey = new PreflightSurvey(shared, host.keys(), registry, preflight, time);
+        this.endedRollouts =
+                new EndedRollouts(new AtomicFile(host.stateDirectory().resolve("ended-rollouts")));
         this.localHistory = new RolloutHistory(host.stateDirectory().resolve("rollouts.json"));
         this.node = services.localEtcd()::node;
 
         this.loop = new Loop("rollout", this::poll, time);
-        this.planner = new RolloutPlanner(
-                store,
-                registry,
-                services.observer(),
-                request -> operations.withPlan(services.gates().dryRun(request)),
-                survey,
-                services.localEtcd().spelling(),
-                time);
+        this.planner = new RolloutPlanner(store, registry, operations, services, survey, time);
         this.worker = new RolloutWorker(store, registry, operations, services, time, gateTimeout, loop::wake);
         store.addListener(loop::wake);
         survey.addListener(loop::wake);

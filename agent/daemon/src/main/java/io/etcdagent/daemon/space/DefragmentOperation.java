@@ -71,8 +71,7 @@ public final class DefragmentOperation extends Operation {
             return Optional.empty();
         }
         ClusterView cluster = observer.observeCluster();
-        return cluster.localId()
-                .flatMap(cluster::status)
+        return cluster.localStatus()
                 .filter(status -> !status.isWorthDefragmenting())
                 .map(status ->
                         OperationResult.skipped(Notice.of(run.node().memberName() + " requires no defragmentation.")));

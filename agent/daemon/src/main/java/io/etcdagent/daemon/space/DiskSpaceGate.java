@@ -36,7 +36,7 @@ final class DiskSpaceGate {
      * agent cannot measure it.
      */
     public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
-        Optional<MemberStatus> status = cluster.localId().flatMap(cluster::status);
+        Optional<MemberStatus> status = cluster.localStatus();
         if (status.isEmpty()) {
             return fail("The local member does not report its database size.", NextStep.findCause())
                     .toView(GateId.DISK_SPACE);

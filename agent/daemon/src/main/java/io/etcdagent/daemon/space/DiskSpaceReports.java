@@ -160,7 +160,7 @@ public final class DiskSpaceReports implements AutoCloseable {
 
     void update() {
         ClusterView view = cluster.get();
-        MemberStatus status = view.localId().flatMap(view::status).orElse(null);
+        MemberStatus status = view.localStatus().orElse(null);
         LeaseId leaseId = lease.get().orElse(null);
         if (status == null || leaseId == null) {
             return;

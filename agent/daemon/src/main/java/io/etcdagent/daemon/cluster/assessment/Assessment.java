@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
@@ -167,7 +166,7 @@ public record Assessment(
 
     /** Returns the members of the target cluster on other hosts. */
     public List<Member> otherMembers() {
-        return target.members().map(MemberList::members).orElse(List.of()).stream()
+        return target.allMembers().stream()
                 .filter(other -> !other.equals(member.orElse(null)))
                 .toList();
     }

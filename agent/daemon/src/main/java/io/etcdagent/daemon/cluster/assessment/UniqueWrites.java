@@ -64,8 +64,7 @@ public record UniqueWrites(Level level, String evidence) {
             return possible("its WAL is unreadable");
         }
         if (data.owner().isAbsent()
-                && (own.clusterMismatch().isPresent()
-                        || own.localId().flatMap(own::status).isPresent())) {
+                && (own.clusterMismatch().isPresent() || own.localStatus().isPresent())) {
             return possible("etcd is running without its files");
         }
         boolean unused = data.database().filter(Database::unused).isPresent();

@@ -340,7 +340,7 @@ public final class HealthMonitor implements AutoCloseable {
         if (routineView.isEmpty()) {
             latestFull = observation;
         }
-        boolean localResponded = view.localId().flatMap(view::status).isPresent();
+        boolean localResponded = view.localStatus().isPresent();
         // If etcd did not respond, its process may be shutting down, so query systemd again.
         return queryUnit || localResponded ? observation : toObservation(readUnitStatus(), observation.cluster());
     }

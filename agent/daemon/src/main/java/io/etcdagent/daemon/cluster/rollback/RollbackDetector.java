@@ -577,7 +577,7 @@ public final class RollbackDetector implements AutoCloseable {
     private static boolean isStartupFinished(HealthObservation observation) {
         ClusterView view = observation.cluster();
         boolean exited = observation.unit().map(UnitState::isDown).orElse(false);
-        boolean responded = view.localId().flatMap(view::status).isPresent();
+        boolean responded = view.localStatus().isPresent();
         return exited || responded;
     }
 

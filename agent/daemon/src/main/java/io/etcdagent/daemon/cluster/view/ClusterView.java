@@ -245,6 +245,16 @@ public record ClusterView(
         }
     }
 
+    /** Returns the voters and learners, or none if the member list is unknown. */
+    public List<Member> allMembers() {
+        return members.map(MemberList::members).orElse(List.of());
+    }
+
+    /** Returns the status of the local member, or empty if it has not responded. */
+    public Optional<MemberStatus> localStatus() {
+        return localId.flatMap(this::status);
+    }
+
     /** Returns all statuses, including those returned by a different member than the one queried. */
     public Stream<MemberStatus> statuses() {
         return observations.stream().flatMap(observation -> observation.status().stream());

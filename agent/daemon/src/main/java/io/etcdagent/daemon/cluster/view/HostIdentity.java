@@ -2,10 +2,7 @@ package io.etcdagent.daemon.cluster.view;
 
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.etcd.model.MemberList;
-import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 
 /**
  * Which member this host is, and by what evidence. Performs no I/O.
@@ -56,8 +53,9 @@ public record HostIdentity(
         if (cluster.localId().isPresent() && !wrongEndpoint) {
             return new HostIdentity(Basis.RESPONSE, cluster.localId(), Optional.empty(), settings);
         }
-        Optional<MemberId> atPeerUrl = settings.flatMap(
-                        local -> members(cluster).filter(local::sharesPeerUrl).findFirst())
+        Optional<MemberId> atPeerUrl = settings.flatMap(local -> cluster.allMembers().stream()
+                        .filter(local::sharesPeerUrl)
+                        .findFirst())
                 .map(Member::id);
         if (atPeerUrl.isPresent()) {
             return new HostIdentity(Basis.SETTINGS, atPeerUrl, Optional.empty(), settings);
@@ -74,8 +72,7 @@ public record HostIdentity(
         if (cluster.originalId().equals(Optional.of(entry.id()))) {
             return true;
         }
-        if (!cluster.hasForeignAddress(entry)
-                || cluster.localId().flatMap(cluster::status).isPresent()) {
+        if (!cluster.hasForeignAddress(entry) || cluster.localStatus().isPresent()) {
             return false;
         }
         return cluster.status(entry.id()).isPresent()
@@ -99,7 +96,7 @@ public record HostIdentity(
         // A reinstalled host may have another peer port.
         return local.findIn(cluster.members().get())
                 .entry()
-                .or(() -> members(cluster)
+                .or(() -> cluster.allMembers().stream()
                         .filter(member -> member.name().equals(local.name()) && local.isOnThisHost(member))
                         .filter(member -> !cluster.isServing(member))
                         .findFirst());
@@ -112,9 +109,5 @@ public record HostIdentity(
 
     public static String describeCopyOf(Member original) {
         return "This host is not a member: it is a copy of " + original.label() + ", which belongs to another host.";
-    }
-
-    private static Stream<Member> members(ClusterView cluster) {
-        return cluster.members().map(MemberList::members).orElse(List.of()).stream();
     }
 }

@@ -8,6 +8,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Tries a call on each member in order until it succeeds. The order is recomputed for each call, preferring members
@@ -24,11 +25,6 @@ public class EtcdFailover {
         T apply(EtcdConnection member, Duration timeout) throws EtcdException;
     }
 
-    /** Throws if a member must be skipped or cannot be verified. */
-    private interface MemberCheck {
-        void verify(EtcdConnection member, Duration timeout) throws EtcdException;
-    }
-
     /** Error messages that every member would return. These errors do not trigger a failover. */
     private static final List<String> CLUSTER_WIDE_ERRORS = List.of(
             "member ID already exist",
@@ -39,12 +35,12 @@ public class EtcdFailover {
     private final Supplier<List<EtcdConnection>> orderedMembers;
     private final Duration perMemberTimeout;
     private final LongSupplier nanoClock;
-    private final MemberCheck memberCheck;
+    private final @Nullable Supplier<Optional<ClusterId>> cluster;
 
     /** Creates an instance that does not check the cluster ID of the members. */
     public EtcdFailover(
             Supplier<List<EtcdConnection>> orderedMembers, Duration perMemberTimeout, LongSupplier nanoClock) {
-        this(orderedMembers, perMemberTimeout, nanoClock, (member, timeout) -> {});
+        this(orderedMembers, perMemberTimeout, nanoClock, null);
     }
 
     /**
@@ -53,34 +49,22 @@ public class EtcdFailover {
      *
      * @param orderedMembers the members in order of preference
      * @param perMemberTimeout the timeout of each attempt
-     * @param cluster the expected cluster ID; all calls fail while it is empty
+     * @param cluster the expected cluster ID; all calls fail while it is empty. If null, no ID is checked.
      */
     public EtcdFailover(
             Supplier<List<EtcdConnection>> orderedMembers,
             Duration perMemberTimeout,
             LongSupplier nanoClock,
-            Supplier<Optional<ClusterId>> cluster) {
-        this(
-                orderedMembers,
-                perMemberTimeout,
-                nanoClock,
-                (member, timeout) -> requireSameCluster(cluster.get(), member, timeout));
-    }
-
-    private EtcdFailover(
-            Supplier<List<EtcdConnection>> orderedMembers,
-            Duration perMemberTimeout,
-            LongSupplier nanoClock,
-            MemberCheck memberCheck) {
+            @Nullable Supplier<Optional<ClusterId>> cluster) {
         this.orderedMembers = orderedMembers;
         this.perMemberTimeout = perMemberTimeout;
         this.nanoClock = nanoClock;
-        this.memberCheck = memberCheck;
+        this.cluster = cluster;
     }
 
     /** Creates an instance with the same configuration as {@code source}. */
     protected EtcdFailover(EtcdFailover source) {
-        this(source.orderedMembers, source.perMemberTimeout, source.nanoClock, source.memberCheck);
+        this(source.orderedMembers, source.perMemberTimeout, source.nanoClock, source.cluster);
     }
 
     /** Returns the members in their current order of preference. */
@@ -101,7 +85,9 @@ public class EtcdFailover {
                 break;
             }
             try {
-                memberCheck.verify(member, deadline.remainingAtMost(perMemberTimeout));
+                if (cluster != null) {
+                    requireSameCluster(cluster.get(), member, deadline.remainingAtMost(perMemberTimeout));
+                }
                 return call.apply(member, deadline.remainingAtMost(perMemberTimeout));
             } catch (EtcdException e) {
                 if (isClusterWide(e)) {

@@ -5,9 +5,9 @@ import com.google.protobuf.ExtensionRegistryLite;
 import com.google.protobuf.UnknownFieldSet;
 import com.google.protobuf.WireFormat;
 import io.etcd.jetcd.api.Event;
-import io.etcd.jetcd.api.KeyValue;
 import io.etcd.jetcd.api.WatchResponse;
 import java.io.IOException;
+import java.util.Optional;
 
 /**
  * A cursor over the events of one watch response. A response can hold a hundred thousand small events, so they are
@@ -18,7 +18,6 @@ public final class WatchBatch {
     private final CodedInputStream input;
     private final WatchResponse metadata;
     private boolean hasChanges;
-    private KeyEntry entry = KeyEntry.of(KeyValue.getDefaultInstance());
 
     /** Parses a serialized {@code WatchResponse} and takes ownership of the array. */
     public WatchBatch(byte[] response) throws IOException {
@@ -39,27 +38,22 @@ public final class WatchBatch {
     /**
      * Advances to the next event.
      *
-     * @return false if there are no more events
+     * @return its key, or empty if there are no more events
      * @throws IllegalArgumentException if the event is malformed
      */
-    public boolean next() {
+    public Optional<String> nextKey() {
         try {
             for (int tag = input.readTag(); tag != 0; tag = input.readTag()) {
                 if (WireFormat.getTagFieldNumber(tag) == WatchResponse.EVENTS_FIELD_NUMBER) {
                     Event event = input.readMessage(Event.parser(), ExtensionRegistryLite.getEmptyRegistry());
-                    entry = KeyEntry.of(event.getKv());
-                    return true;
+                    return Optional.of(event.getKv().getKey().toStringUtf8());
                 }
                 input.skipField(tag);
             }
-            return false;
+            return Optional.empty();
         } catch (IOException e) {
             throw new IllegalArgumentException("malformed watch event: " + e.getMessage(), e);
         }
-    }
-
-    public KeyEntry entry() {
-        return entry;
     }
 
     public boolean hasChanges() {

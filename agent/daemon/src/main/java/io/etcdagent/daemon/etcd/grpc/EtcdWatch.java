@@ -208,12 +208,12 @@ final class EtcdWatch {
                 listener.onStart();
             } else if (batch.hasChanges()) {
                 List<String> keys = new ArrayList<>();
-                while (batch.next()) {
+                for (Optional<String> key = batch.nextKey(); key.isPresent(); key = batch.nextKey()) {
                     if (keys.size() == MAX_KEYS_PER_CALLBACK) {
                         listener.onChange(keys);
                         keys = new ArrayList<>();
                     }
-                    keys.add(new String(batch.entry().key(), StandardCharsets.UTF_8));
+                    keys.add(key.get());
                 }
                 listener.onChange(keys);
             }

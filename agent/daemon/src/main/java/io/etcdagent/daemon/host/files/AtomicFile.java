@@ -94,7 +94,7 @@ public final class AtomicFile {
         }
     }
 
-    static Path requireParent(Path entry) {
+    public static Path requireParent(Path entry) {
         Path parent = entry.getParent();
         if (parent == null) {
             throw new IllegalArgumentException(entry + " has no parent directory");
