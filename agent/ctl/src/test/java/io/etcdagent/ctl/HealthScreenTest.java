@@ -1,5 +1,6 @@
 package io.etcdagent.ctl;
 
+import static io.etcdagent.ctl.ResponseFixtures.memberHealth;
 import static io.etcdagent.protocol.client.FakeAgent.json;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -10,7 +11,6 @@ import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
@@ -39,8 +39,10 @@ final class HealthScreenTest extends CtlFixture {
         ClusterHealth cluster = new ClusterHealth(
                 "c", healthy ? Verdict.HEALTHY : Verdict.DEGRADED, List.of(), new FailureTolerance(1, 3, 3));
         List<MemberHealth> members = Stream.of("1", "2", "3")
-                .map(id ->
-                        new MemberHealth(id, "e" + id, null, MemberVerdict.HEALTHY, false, false, 1, 1, 0, 0, "", null))
+                .map(id -> memberHealth(id, "e" + id)
+                        .raftIndex(1)
+                        .raftAppliedIndex(1)
+                        .build())
                 .toList();
         return json(new HealthReport(cluster, members, ResponseFixtures.HEALTHY_NODE, null, null, List.of(), steps)
                 .withReasons(reasons));

@@ -4,6 +4,7 @@ import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_CLUSTER;
 import static io.etcdagent.ctl.ResponseFixtures.HEALTHY_NODE;
 import static io.etcdagent.ctl.ResponseFixtures.STARTED_AT;
 import static io.etcdagent.ctl.ResponseFixtures.healthyReport;
+import static io.etcdagent.ctl.ResponseFixtures.memberHealth;
 import static io.etcdagent.ctl.ResponseFixtures.node;
 import static io.etcdagent.protocol.client.FakeAgent.json;
 import static org.junit.jupiter.api.Assertions.assertEquals;
@@ -48,21 +49,20 @@ import org.junit.jupiter.params.provider.CsvSource;
 /** Tests the output of {@code health}, {@code diagnose} and similar commands for states that no golden file shows. */
 final class InspectCommandsTest extends CtlFixture {
 
-    private static final MemberHealth UNHEALTHY_MEMBER = new MemberHealth(
-            "2f",
-            "etcd-2",
-            "https://10.0.0.2:2379",
-            MemberVerdict.UNHEALTHY,
-            false,
-            false,
-            12345,
-            12001,
-            25_600_000,
-            16_384,
-            "3.4.23",
-            "etcd-2 (2f) is slow");
-    private static final MemberHealth UNSTARTED_LEARNER =
-            new MemberHealth("4f", "", null, MemberVerdict.UNSTARTED, false, true, 0, 0, 0, 0, "", null);
+    private static final MemberHealth UNHEALTHY_MEMBER = memberHealth("2f", "etcd-2")
+            .endpoint("https://10.0.0.2:2379")
+            .verdict(MemberVerdict.UNHEALTHY)
+            .raftIndex(12345)
+            .raftAppliedIndex(12001)
+            .dbSize(25_600_000)
+            .dbSizeInUse(16_384)
+            .version("3.4.23")
+            .error("etcd-2 (2f) is slow")
+            .build();
+    private static final MemberHealth UNSTARTED_LEARNER = memberHealth("4f", "")
+            .verdict(MemberVerdict.UNSTARTED)
+            .learner(true)
+            .build();
 
     @Test
     void health_noResponse_timesOut() throws IOException {
@@ -85,8 +85,14 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void health_incident_showsCausesAndStepsIn80Columns() throws IOException {
-        MemberHealth local = new MemberHealth(
-                "1f", "etcd-1", "https://a:2379", MemberVerdict.HEALTHY, true, false, 7, 7, 4096, 0, "3.4.23", null);
+        MemberHealth local = memberHealth("1f", "etcd-1")
+                .endpoint("https://a:2379")
+                .leader(true)
+                .raftIndex(7)
+                .raftAppliedIndex(7)
+                .dbSize(4096)
+                .version("3.4.23")
+                .build();
         String command = "etcdctl " + "--long-option ".repeat(6) + "move-leader 2f";
         startAgent(json(new HealthReport(
                         new ClusterHealth("cdf8", Verdict.DEGRADED, List.of(), null),

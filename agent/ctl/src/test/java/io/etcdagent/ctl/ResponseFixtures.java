@@ -5,6 +5,8 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.Notice;
@@ -155,5 +157,98 @@ public final class ResponseFixtures {
                 .settleMillis(2000)
                 .members(List.of(members))
                 .build();
+    }
+
+    /** Starts the description of a healthy follower that has reported no numbers and no version. */
+    public static MemberHealthBuilder memberHealth(String id, String name) {
+        return new MemberHealthBuilder(id, name);
+    }
+
+    /** Builds a {@link MemberHealth}, so that a test names only the values that matter to it. */
+    public static final class MemberHealthBuilder {
+
+        private final String id;
+        private final String name;
+        private @Nullable String endpoint;
+        private MemberVerdict verdict = MemberVerdict.HEALTHY;
+        private boolean leader;
+        private boolean learner;
+        private long raftIndex;
+        private long raftAppliedIndex;
+        private long dbSize;
+        private long dbSizeInUse;
+        private String version = "";
+        private @Nullable String error;
+
+        private MemberHealthBuilder(String id, String name) {
+            this.id = id;
+            this.name = name;
+        }
+
+        public MemberHealthBuilder endpoint(String value) {
+            endpoint = value;
+            return this;
+        }
+
+        public MemberHealthBuilder verdict(MemberVerdict value) {
+            verdict = value;
+            return this;
+        }
+
+        public MemberHealthBuilder leader(boolean value) {
+            leader = value;
+            return this;
+        }
+
+        public MemberHealthBuilder learner(boolean value) {
+            learner = value;
+            return this;
+        }
+
+        public MemberHealthBuilder raftIndex(long value) {
+            raftIndex = value;
+            return this;
+        }
+
+        public MemberHealthBuilder raftAppliedIndex(long value) {
+            raftAppliedIndex = value;
+            return this;
+        }
+
+        public MemberHealthBuilder dbSize(long value) {
+            dbSize = value;
+            return this;
+        }
+
+        public MemberHealthBuilder dbSizeInUse(long value) {
+            dbSizeInUse = value;
+            return this;
+        }
+
+        public MemberHealthBuilder version(String value) {
+            version = value;
+            return this;
+        }
+
+        public MemberHealthBuilder error(String value) {
+            error = value;
+            return this;
+        }
+
+        public MemberHealth build() {
+            return new MemberHealth(
+                    id,
+                    name,
+                    endpoint,
+                    verdict,
+                    leader,
+                    learner,
+                    raftIndex,
+                    raftAppliedIndex,
+                    dbSize,
+                    dbSizeInUse,
+                    version,
+                    error);
+        }
     }
 }

@@ -1,11 +1,11 @@
 package io.etcdagent.ctl;
 
+import static io.etcdagent.ctl.ResponseFixtures.memberHealth;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
@@ -120,7 +120,9 @@ final class UsageGoldenTest extends CtlFixture {
     @Test
     void commandWithoutSshHosts_suggestsLineThatGetsAsFarAsSsh() throws IOException {
         // The second member has no agent that could name its host.
-        List<MemberHealth> members = List.of(voter("1f", "etcd-1"), voter("2f", "e2.invalid"));
+        List<MemberHealth> members = List.of(
+                memberHealth("1f", "etcd-1").build(),
+                memberHealth("2f", "e2.invalid").build());
         AgentView agent = new AgentView("1f", "etcd-1", "e1.invalid", "0.6.0", "", Map.of(), null);
         startAgent(FakeAgent.json(new MembersView("cdf8", members, false, 0, List.of(agent))));
         Transcript transcript = new Transcript("no-ssh-hosts");
@@ -156,10 +158,6 @@ final class UsageGoldenTest extends CtlFixture {
         transcript.comment("Another program is listening on the socket.");
         transcript.add(CtlRun.start(socket(), "health"));
         transcript.verify(this::normalize);
-    }
-
-    private static MemberHealth voter(String id, String name) {
-        return new MemberHealth(id, name, null, MemberVerdict.HEALTHY, false, false, 0, 0, 0, 0, "", null);
     }
 
     private String normalize(String text) {

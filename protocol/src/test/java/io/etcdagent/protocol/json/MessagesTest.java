@@ -7,7 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
@@ -108,8 +107,7 @@ class MessagesTest {
 
     @Test
     void read_truncatedInput_throwsMalformedMessageException() {
-        MemberHealth member = new MemberHealth(
-                "1", "etcd-1", "https://a:2379", MemberVerdict.HEALTHY, true, false, 7, 7, 20480, 0, "3.4.23", null);
+        MemberHealth member = Samples.full(MemberHealth.class);
         byte[] json = Messages.toBytes(new MembersView("cdf8", List.of(member, member), false, 12, null));
         for (int length = 0; length < json.length; length++) {
             byte[] truncated = Arrays.copyOf(json, length);

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.health;
 
+import static io.etcdagent.ctl.ResponseFixtures.memberHealth;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -9,7 +10,6 @@ import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.NextStep;
@@ -26,8 +26,14 @@ class WarningsScreenTest {
     @CsvSource({"3, false", "3, true", "5, false", "5, true"})
     void summary_everyWarningOnEveryHost_fitsWithTheTableAndAStep(int size, boolean list) {
         List<MemberHealth> members = IntStream.rangeClosed(1, size)
-                .mapToObj(n -> new MemberHealth(
-                        "" + n, "etcd-" + n, null, MemberVerdict.HEALTHY, n == 1, false, 1, 1, 9, 9, "3.6.1", null))
+                .mapToObj(n -> memberHealth("" + n, "etcd-" + n)
+                        .leader(n == 1)
+                        .raftIndex(1)
+                        .raftAppliedIndex(1)
+                        .dbSize(9)
+                        .dbSizeInUse(9)
+                        .version("3.6.1")
+                        .build())
                 .toList();
         List<Reason> warnings = new ArrayList<>();
         for (DiagnosisId id : DiagnosisId.values()) {

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.restore;
 
+import static io.etcdagent.ctl.ResponseFixtures.memberHealth;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -9,7 +10,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.ClusterHealth;
-import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -112,19 +112,11 @@ class RebuildPlannerTest {
                             List.of(),
                             serving ? new FailureTolerance(0, 1, 1) : null),
                     members.stream()
-                            .map(member -> new MemberHealth(
-                                    member,
-                                    member,
-                                    url(member),
-                                    MemberVerdict.UNHEALTHY,
-                                    false,
-                                    false,
-                                    0,
-                                    0,
-                                    0,
-                                    0,
-                                    serving ? "3.5.0" : "",
-                                    null))
+                            .map(member -> memberHealth(member, member)
+                                    .endpoint(url(member))
+                                    .verdict(MemberVerdict.UNHEALTHY)
+                                    .version(serving ? "3.5.0" : "")
+                                    .build())
                             .toList(),
                     ResponseFixtures.HEALTHY_NODE,
                     null,

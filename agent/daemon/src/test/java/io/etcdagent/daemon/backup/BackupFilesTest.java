@@ -14,10 +14,10 @@ import io.etcdagent.daemon.etcd.model.KvHash;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
-import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.inspect.SnapshotException;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.testing.StoreWriter;
@@ -84,20 +84,9 @@ class BackupFilesTest {
                         yield new KvHash(4_000_000_001L, compactRevision, (Long) arguments[0]);
                     }
                     case "status" ->
-                        new MemberStatus(
-                                new ClusterId(1),
-                                memberId,
-                                "3.5.9",
-                                memberId,
-                                false,
-                                1,
-                                1,
-                                1,
-                                1,
-                                1,
-                                1,
-                                List.of(),
-                                false);
+                        ClusterFixture.status(memberId)
+                                .clusterId(new ClusterId(1))
+                                .build();
                     case "members" ->
                         new MemberList(
                                 new ClusterId(1), List.of(new Member(memberId, "m1", List.of(), List.of(), false)));

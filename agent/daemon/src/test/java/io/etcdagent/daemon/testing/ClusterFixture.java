@@ -29,6 +29,9 @@ import io.etcdagent.daemon.operation.gates.StopGates.LockState;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
 import io.etcdagent.daemon.recover.RecoverGates;
 import io.etcdagent.daemon.recover.RecoverGates.DataState;
+import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.MemberVerdict;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -47,6 +50,7 @@ import java.util.stream.IntStream;
  * Builds observations of a cluster of members m1, m2, ... from the perspective of m1. Initially all gates pass, and
  * each method changes one aspect. Member IDs have the top bit set, to catch code that treats them as signed.
  */
+@RecordBuilder.Include(MemberStatus.class)
 public final class ClusterFixture {
 
     public static final ClusterId CLUSTER_ID = new ClusterId(0xcdf8181182ce1aL);
@@ -57,17 +61,7 @@ public final class ClusterFixture {
     private static final class MemberState {
 
         private final Member member;
-        private ClusterId cluster = CLUSTER_ID;
-        private MemberId reportedId;
-        private String version = "3.4.23";
-        private MemberId leader;
-        private boolean learner;
-        private long committed = COMMIT_INDEX;
-        private long applied = COMMIT_INDEX;
-        private long dbSize = 20480;
-        private long dbSizeInUse = 20480;
-        private List<String> errors = List.of();
-        private boolean downgradeEnabled;
+        private final MemberStatusBuilder status;
         private boolean unreachable;
         private Liveness liveness = Liveness.DEAD;
         private Optional<TlsFailure> tlsFailure = Optional.empty();
@@ -77,9 +71,7 @@ public final class ClusterFixture {
 
         private MemberState(Member member, MemberId leader) {
             this.member = member;
-            this.leader = leader;
-            this.reportedId = member.id();
-            this.learner = member.learner();
+            this.status = status(member.id()).leader(leader).learner(member.learner());
         }
 
         private MemberObservation toObservation() {
@@ -87,24 +79,11 @@ public final class ClusterFixture {
                 return new MemberObservation(
                         member, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
             }
-            MemberStatus status = new MemberStatus(
-                    cluster,
-                    reportedId,
-                    version,
-                    leader,
-                    learner,
-                    7,
-                    committed,
-                    applied,
-                    applied,
-                    dbSize,
-                    dbSizeInUse,
-                    errors,
-                    downgradeEnabled);
+            MemberStatus reported = status.revision(status.raftAppliedIndex()).build();
             return new MemberObservation(
                     member,
                     member.clientUrls().stream().findFirst(),
-                    Optional.of(status).filter(ignored -> !unreachable),
+                    Optional.of(reported).filter(ignored -> !unreachable),
                     Optional.of("timed out").filter(ignored -> readFails && !unreachable),
                     Optional.of("refused").filter(ignored -> unreachable),
                     unreachable ? liveness : Liveness.ALIVE,
@@ -183,6 +162,28 @@ public final class ClusterFixture {
         return new Member(id(number), name, List.of(peerUrl(number)), List.of(Observations.endpoint(number)), learner);
     }
 
+    /** Starts the status of a healthy voter that has caught up, and is its own leader. */
+    public static MemberStatusBuilder status(MemberId member) {
+        return MemberStatusBuilder.builder()
+                .clusterId(CLUSTER_ID)
+                .memberId(member)
+                .version("3.4.23")
+                .leader(member)
+                .raftTerm(7)
+                .raftIndex(COMMIT_INDEX)
+                .raftAppliedIndex(COMMIT_INDEX)
+                .revision(COMMIT_INDEX)
+                .dbSize(20480)
+                .dbSizeInUse(20480)
+                .errors(List.of());
+    }
+
+    /** Returns the entry of a healthy leader in a health report. */
+    public static MemberHealth healthyLeader(int number) {
+        return new MemberHealth(
+                id(number).hex(), "m" + number, null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null);
+    }
+
     public static URI peerUrl(int number) {
         return URI.create("http://127.0.0." + number + ":2380");
     }
@@ -234,51 +235,45 @@ public final class ClusterFixture {
     }
 
     public ClusterFixture reportsLearner(int number) {
-        return updateMember(number, member -> member.learner = true);
+        return updateMember(number, member -> member.status.learner(true));
     }
 
     public ClusterFixture inCluster(int number, ClusterId cluster) {
-        return updateMember(number, member -> member.cluster = cluster);
+        return updateMember(number, member -> member.status.clusterId(cluster));
     }
 
     public ClusterFixture reportsMemberId(int number, MemberId memberId) {
-        return updateMember(number, member -> member.reportedId = memberId);
+        return updateMember(number, member -> member.status.memberId(memberId));
     }
 
     public ClusterFixture downgradeEnabled(int number) {
-        return updateMember(number, state -> state.downgradeEnabled = true);
+        return updateMember(number, member -> member.status.downgradeEnabled(true));
     }
 
     public ClusterFixture version(int number, String version) {
-        return updateMember(number, member -> member.version = version);
+        return updateMember(number, member -> member.status.version(version));
     }
 
     public ClusterFixture reportsError(int number, String error) {
-        return updateMember(number, member -> member.errors = List.of(error));
+        return updateMember(number, member -> member.status.errors(List.of(error)));
     }
 
     public ClusterFixture reportsLeader(int number, MemberId leader) {
-        return updateMember(number, member -> member.leader = leader);
+        return updateMember(number, member -> member.status.leader(leader));
     }
 
     public ClusterFixture applied(int number, long applied) {
-        return updateMember(number, member -> member.applied = applied);
+        return updateMember(number, member -> member.status.raftAppliedIndex(applied));
     }
 
     /** Sets the total and used size of the member's database file, in bytes. */
     public ClusterFixture dbSize(int number, long size, long dbSizeInUse) {
-        return updateMember(number, member -> {
-            member.dbSize = size;
-            member.dbSizeInUse = dbSizeInUse;
-        });
+        return updateMember(number, member -> member.status.dbSize(size).dbSizeInUse(dbSizeInUse));
     }
 
     /** Sets the commit index and applied index of all members. */
     public ClusterFixture committed(long index) {
-        members.values().forEach(member -> {
-            member.committed = index;
-            member.applied = index;
-        });
+        members.values().forEach(member -> member.status.raftIndex(index).raftAppliedIndex(index));
         return this;
     }
 

@@ -23,8 +23,6 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
-import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
@@ -197,8 +195,7 @@ class AgentMetricsIT {
         return new HealthReport(
                 report.verdict(),
                 report.cluster(),
-                List.of(new MemberHealth(
-                        M1, "m1", null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null)),
+                List.of(ClusterFixture.healthyLeader(1)),
                 report.node(),
                 List.of(Reason.of(DiagnosisId.SLOW_DISK, "message").withMemberIds(List.of(M1))),
                 null,

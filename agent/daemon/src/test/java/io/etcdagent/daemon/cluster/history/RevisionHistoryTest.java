@@ -2,9 +2,9 @@ package io.etcdagent.daemon.cluster.history;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
-import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.testing.ClusterFixture;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
@@ -22,20 +22,12 @@ final class RevisionHistoryTest {
     }
 
     private static MemberStatus status(long id, long index, long revision) {
-        return new MemberStatus(
-                new ClusterId(1),
-                new MemberId(id),
-                "3.5.0",
-                new MemberId(1),
-                false,
-                2,
-                index,
-                index,
-                revision,
-                0,
-                0,
-                List.of(),
-                false);
+        return ClusterFixture.status(new MemberId(id))
+                .leader(new MemberId(1))
+                .raftIndex(index)
+                .raftAppliedIndex(index)
+                .revision(revision)
+                .build();
     }
 
     @Test

@@ -19,7 +19,6 @@ import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.cluster.view.Symptom;
-import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -106,20 +105,12 @@ class IncidentHistoryTest {
                         .filter(member -> member.member().id().equals(id(number)))
                         .findFirst()
                         .orElseGet(() -> voter(number, 9)
-                                .withStatus(new MemberStatus(
-                                        ClusterFixture.CLUSTER_ID,
-                                        id(number),
-                                        "3.5.0",
-                                        id(leader),
-                                        false,
-                                        term,
-                                        9,
-                                        9,
-                                        1,
-                                        1,
-                                        1,
-                                        List.of(),
-                                        false))))
+                                .withStatus(ClusterFixture.status(id(number))
+                                        .leader(id(leader))
+                                        .raftTerm(term)
+                                        .raftIndex(9)
+                                        .raftAppliedIndex(9)
+                                        .build())))
                 .toArray(MemberObservation[]::new);
         UnitState unit = new UnitState(
                 ActiveState.ACTIVE,
