@@ -39,8 +39,8 @@ import java.util.function.Predicate;
 import java.util.function.Supplier;
 
 /**
- * Collects the input of the gates and evaluates those of a stop, for dry runs, rollouts and each critical step of an
- * operation. Every collection observes the cluster again, and blocks.
+ * Collects the input of the gates (the safety checks), and evaluates the gates for stopping etcd: in dry runs, in rollouts and
+ * before each critical step of an operation. Every collection observes the cluster again, and blocks.
  */
 public final class GateCheck {
 
@@ -74,7 +74,8 @@ public final class GateCheck {
     /** Returns a failed gate if the operation stops or starts etcd, and the agent cannot do that. */
     public Optional<GateView> checkControl(OperationKind kind) {
         try {
-            // The jobs that the guard permits are run by other programs, but only a start ends their maintenance.
+            // For these two kinds, another program stops etcd, so under systemd the agent needs no control of it. Under
+            // the kubelet they are refused, because the agent could not end the maintenance by starting etcd.
             boolean guarded = (kind == OperationKind.GUARD || kind == OperationKind.REBOOT_LOCK)
                     && localEtcd.spelling().supervisor() == Supervisor.SYSTEMD;
             if (!kind.leavesEtcdRunning() && !guarded) {
@@ -93,7 +94,7 @@ public final class GateCheck {
         }
     }
 
-    /** Evaluates the stop gates. The recheck skips the slow preflight, which runs again before the start. */
+    /** Evaluates the stop gates. Once the record is written, skips the slow preflight, which runs again before etcd starts. */
     List<GateView> checkStop(GateStage stage) {
         GateInput input = collect(stage);
         List<GateView> gates = checkCluster(stage, input);
@@ -108,7 +109,7 @@ public final class GateCheck {
         return gates;
     }
 
-    /** Examines a member that is not healthy, so that a restart refuses the same data as a start. */
+    /** Returns a failed gate if the local member is unhealthy, and an examination of its data shows that a start is unsafe. */
     private Optional<GateView> findUnsafeStart(HealthObservation observation) {
         ClusterView cluster = observation.cluster();
         return cluster.localMember()
@@ -118,7 +119,7 @@ public final class GateCheck {
                 .filter(gate -> !gate.passed());
     }
 
-    /** Evaluates the gates of another stop of a member that still has its record, which takes the place of the lock. */
+    /** Evaluates the gates for {@link SafeStop#stopAgain}. The member's disruption record takes the place of the restart lock. */
     List<GateView> checkRepeatedStop(GateStage stage, LocalNode node) {
         List<GateView> gates = checkCluster(stage, collect(stage, (cluster, disruption) -> node.owns(disruption)));
         gates.removeIf(gate -> gate.is(GateId.LOCK_AVAILABLE));
@@ -139,7 +140,7 @@ public final class GateCheck {
         return checkHost(stage, localEtcd::runPreflight);
     }
 
-    /** Like {@link #checkHost(GateStage)}, with a preflight that judges the next start against another cluster. */
+    /** Like {@link #checkHost(GateStage)}, with the caller's preflight. A join checks against the cluster that it is joining. */
     public List<GateView> checkHost(GateStage stage, Supplier<PreflightReport> preflight) {
         OperationKind kind = stage.request().kind();
         List<GateView> gates = new ArrayList<>();
@@ -147,10 +148,10 @@ public final class GateCheck {
             gates.add(PreflightGate.checkReplacement(preflight.get(), kind, stage.overrides(), localEtcd.spelling()));
         }
         if (!kind.stopsEtcd() || stage.recordWritten()) {
-            // The recheck just before the stop has to be quick.
+            // Either etcd is not stopped, or this is the final check before the stop, which has to be quick.
             return gates;
         }
-        // In the other cases, the member's data is about to be given up.
+        // Skipped for a recovery, a join, a leave or a rebuild, which are about to give up the member's data.
         if (!kind.changesLocalMember() && !kind.isPartOfRebuild()) {
             checkNextStart(stage, preflight).ifPresent(gates::add);
         }
@@ -161,7 +162,7 @@ public final class GateCheck {
         return gates;
     }
 
-    /** Checks that etcd could start again with its data. Returns empty if a plain stop has nothing to report. */
+    /** Checks that etcd could start again with its data. For a stop without a restart, empty unless the WAL is damaged. */
     private Optional<GateView> checkNextStart(GateStage stage, Supplier<PreflightReport> preflight) {
         Optional<PreflightFinding> wal = localEtcd.checkWal();
         PreflightReport report = PreflightReport.PASSED;
@@ -169,15 +170,15 @@ public final class GateCheck {
             report = preflight.get();
         } else if (wal.isEmpty()
                 || (!stage.request().allowOutage() && preflight.get().has(PreflightFinding.Kind.NO_DATA))) {
-            // The operator may be stopping etcd to fix whatever the preflight finds, except for its WAL. If the files
-            // were replaced
-            // under etcd, that is reported already, and the stop is the repair as long as a quorum remains.
+            // Without a restart, only a damaged WAL counts, because the operator may be stopping etcd to fix any other
+            // finding. Even that is ignored if etcd's files were deleted or replaced (NO_DATA): the health report shows
+            // it already, and the stop is the repair. With --allow-outage, no quorum may remain, so the WAL counts.
             return Optional.empty();
         }
         return Optional.of(PreflightGate.checkRestart(report.with(wal), stage.overrides(), localEtcd.spelling()));
     }
 
-    /** Passes if etcd and the agent start at boot. The rescue timer does not survive it, and only the agent ends the record. */
+    /** Passes if etcd and the agent start at boot. A reboot cancels the rescue timer, and only the agent removes the record. */
     private GateView checkBoot() {
         try {
             return localEtcd

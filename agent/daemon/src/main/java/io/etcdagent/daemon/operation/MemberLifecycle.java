@@ -108,7 +108,7 @@ public final class MemberLifecycle {
      * wrong unit, or a container may outlive it. {@code LayersTest} enforces that there is no other way to stop etcd.
      */
     public void stopEtcd() throws UnitException, InterruptedException {
-        // After the stop, only the settings of the next start are known.
+        // Read the URLs first. After the stop, only the configured ones are known, which may not be those in use.
         List<URI> urls = localEtcd.listenUrls();
         try {
             localEtcd.unit().stop(STOP_TIMEOUT);
@@ -138,7 +138,7 @@ public final class MemberLifecycle {
         return findListener(localEtcd.listenUrls()).isPresent();
     }
 
-    /** Returns a URL at which etcd may be listening. A firewall may hide some of the ports, but not all of them. */
+    /** Returns a URL whose port is open, or the first URL if no port refuses connections: a firewall may then hide etcd. */
     private Optional<URI> findListener(List<URI> urls) {
         List<PortState> states = urls.stream()
                 .map(url -> connections.probePort(url, PORT_TIMEOUT))
@@ -214,8 +214,8 @@ public final class MemberLifecycle {
         if (start.unsafeStart().isPresent()) {
             return holdDown(run, start.unsafeStart().get(), priorFailures);
         }
-        // A stop operation has not armed the timer yet. From this point on, etcd must be started even if the agent
-        // crashes.
+        // From this point on, etcd must be started even if the agent crashes. A restart has armed the rescue timer
+        // already, but a stop or a start operation has not.
         run.timerRenewal().ensureStarted();
         run.advance(Phase.START, "starting etcd");
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
@@ -239,7 +239,7 @@ public final class MemberLifecycle {
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
                     .withNext(NextStep.findCause());
             if (down) {
-                // The gates know only that the unit has failed. The diagnosis has the step for the cause.
+                // Drop the gates' advice: they know only that the unit has failed. The notice points to the cause.
                 return OperationResult.unfinished(notice)
                         .withGates(failedGates.stream()
                                 .map(gate -> gate.withNext(List.of()))
@@ -251,7 +251,7 @@ public final class MemberLifecycle {
                     .withGates(failedGates);
         }
         if (failedGates.isEmpty() && !start.hasAttemptedStart()) {
-            // Another program has started etcd, so the data may have been moved from under it.
+            // Another program has started etcd, perhaps before its data directory was moved or replaced.
             failedGates = checkDataInPlace();
         }
         if (failedGates.isEmpty()) {
@@ -260,7 +260,8 @@ public final class MemberLifecycle {
         }
         OperationResult result;
         if (!failedGates.isEmpty()) {
-            // Remove the record anyway, or it would block the other agents forever. Their gates detect the mismatch.
+            // finish() removes the record even so, or it would block the other agents forever. They have to rely on
+            // their own gates to detect the problem.
             Notice notice = Notice.of(label + " was " + action + " but failed its verification.")
                     .withDetails(priorFailures);
             result = OperationResult.of(OperationState.FAILED, notice).withGates(failedGates);
@@ -276,7 +277,7 @@ public final class MemberLifecycle {
     }
 
     /**
-     * Returns a failed gate if the running etcd would lose its writes with a restart.
+     * Returns a failed gate if etcd's data is not in its place, so that the running etcd would lose its writes with a restart.
      */
     public List<GateView> checkDataInPlace() {
         return localEtcd.runPreflight().findMissingData().stream()

@@ -62,7 +62,7 @@ public final class SafeStop {
 
     private static final Duration GATE_POLL_INTERVAL = Duration.ofMillis(250);
 
-    /** How long a repeated stop waits for its gates, which may fail briefly after the start that made it necessary. */
+    /** How long {@link #stopAgain} waits for its gates, which may fail briefly after another program has started etcd. */
     private static final Duration REPEATED_GATE_TIMEOUT = Duration.ofSeconds(15);
 
     private static final Duration LEADER_POLL_INTERVAL = Duration.ofMillis(20);
@@ -112,7 +112,7 @@ public final class SafeStop {
     /** Joins the queue for the restart lock and blocks until this operation holds it. */
     public void acquireLock() throws OperationAbortedException, InterruptedException {
         if (localEtcd.latestView().servingVoters().isEmpty()) {
-            // A request for the lock would only time out.
+            // No voter was serving, so a request for the lock would only time out. Refuse now if the gates agree.
             List<GateView> failedGates = Gate.failed(gates.apply(GateStage.withoutLock(run)));
             if (failedGates.stream().anyMatch(gate -> gate.is(GateId.CLUSTER_REACHABLE))) {
                 throw OperationAbortedException.refused(failedGates);
@@ -325,7 +325,10 @@ public final class SafeStop {
         requirePassed(gates.apply(new GateStage(run.request(), run, claim(), true)));
     }
 
-    /** Refuses if a gate has failed, and takes the leadership back if the other voters have suffered from its transfer. */
+    /**
+     * Refuses the operation if a gate has failed. If the other voters' health or quorum fails after this operation has
+     * transferred leadership, first tries to take the leadership back, because the new leader may be unable to reach a voter.
+     */
     private void requirePassed(List<GateView> results) throws OperationAbortedException {
         List<GateView> failedGates = Gate.failed(results);
         if (transfer != null
@@ -339,8 +342,9 @@ public final class SafeStop {
     }
 
     /**
-     * Evaluates the gates as late as possible and passes the point of no return. The next phase must already be
-     * checkpointed, because the write can be slow on a failing disk, which may be the reason for the restart.
+     * Evaluates the gates as late as possible and passes the point of no return. The caller must have checkpointed the next
+     * phase already: on a failing disk, which may be the reason for the restart, that write would let the gate check go out of
+     * date.
      */
     public void recheckAndCommit() throws OperationAbortedException {
         recheck();
@@ -380,7 +384,7 @@ public final class SafeStop {
      * <p>A frozen agent cannot leave etcd down. The final gate check ends within a minute of arming the timer, which is
      * at least four minutes before the timer elapses. If the agent freezes after that check, systemd's watchdog kills
      * the agent within those four minutes (WatchdogSec= and WatchdogSignal= in etcd-agent.service), and a request to
-     * the helper ends within seconds. If the whole machine was paused, the timer and the watchdog are
+     * the root helper, which calls systemd, ends within seconds. If the whole machine was paused, the timer and the watchdog are
      * due at the same time. If the agent still stops etcd in that case, this method detects the expired deadline and
      * immediately re-arms the timer.
      *
@@ -407,8 +411,8 @@ public final class SafeStop {
     }
 
     /**
-     * Makes sure that etcd is down in a maintenance during which another program may have started it. The member must
-     * still have its record. Writes neither that nor the checkpoint, so a crash or a refusal leaves the maintenance as it was.
+     * Stops etcd again during a maintenance, in case another program has started it. The member's disruption record must still
+     * exist. Writes neither the record nor the checkpoint, so a crash or a refusal leaves the maintenance as it was.
      *
      * @param request selects the gates. For a restart, the rescue timer is armed too
      * @throws OperationAbortedException if a gate fails, or etcd goes on running. A stop job may then still be queued
@@ -419,7 +423,7 @@ public final class SafeStop {
         if (request.allowOutage()
                 && run.readUnitState().isDown()
                 && observer.observeCluster().servingVoters().isEmpty()) {
-            // This is the outage that the operator has accepted, in which no other gate can pass.
+            // etcd is down already, and the operator has accepted the outage. The cluster gates would need a quorum.
             return;
         }
         GateStage stage = new GateStage(request, run, null, true);
@@ -441,7 +445,8 @@ public final class SafeStop {
         try {
             stopEtcdOrAbort();
         } catch (OperationAbortedException e) {
-            // Whatever has started etcd before may do so again at once, which no longer matters.
+            // Ignore the failure if the unit has a new invocation: the old etcd did stop, and another program has
+            // started a new one at once.
             UnitState state = run.readUnitState();
             if (state.hasEnded() || state.invocationId().equals(invocationId)) {
                 throw e;
@@ -453,7 +458,7 @@ public final class SafeStop {
         }
     }
 
-    /** Stops etcd before the point of no return, for an operation that has to see its final data. */
+    /** Stops etcd. Unlike {@link #stopEtcd}, aborts the operation on any failure, and does not try to start etcd again. */
     public void stopEtcdOrAbort() throws OperationAbortedException, InterruptedException {
         try {
             lifecycle.stopEtcd();
@@ -463,8 +468,9 @@ public final class SafeStop {
     }
 
     /**
-     * Starts a unit that etcd has outlived, and aborts unless etcd is down after all. The record is held until the
-     * start has succeeded or failed, because the unit may replace a leftover container.
+     * Handles a unit that has stopped while etcd's ports stay open: starts the unit again, and aborts unless the ports are
+     * closed afterward. Holds the disruption record until the start has succeeded or failed, because the start may replace a
+     * leftover etcd container, and so take the member down.
      */
     private void restoreUnit(UnitException cause) throws OperationAbortedException, InterruptedException {
         run.updateCheckpoint(OperationCheckpoint::afterIneffectiveStop);

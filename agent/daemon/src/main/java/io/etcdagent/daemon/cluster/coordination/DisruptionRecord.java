@@ -89,7 +89,7 @@ public final class DisruptionRecord {
                     + phase.wireName() + ", requested by " + requestedBy;
         }
 
-        /** Returns the words that follow the member's name. The record cannot tell whether etcd is still down. */
+        /** Returns a phrase such as "is restarting", but never "is down", because the record cannot tell whether etcd runs. */
         public String describeState() {
             return switch (kind) {
                 case RESTART -> "is restarting";
@@ -178,13 +178,15 @@ public final class DisruptionRecord {
         } catch (EtcdException ignored) {
             // An alarm can block the deletion. The next read tries again.
         }
-        // A replacement may have taken over the record and removed the member since the first read.
+        // Read again, and hide the record only if it is unchanged. Otherwise it may only have seemed void: since the
+        // first read, a recovery may have taken it over and then removed the member from the list.
         return readKey().filter(current -> !current.equals(stored.get()));
     }
 
     /**
-     * Returns whether the record is proven to protect no member: it was restored from a snapshot of another cluster, or
-     * its member is not listed. The record of a replacement also covers the member that is yet to be added.
+     * Returns whether the record is proven to protect no member: it was restored from a snapshot of another cluster, or its
+     * member is not listed. The latter proves nothing for an operation that creates a member, which may not have been added
+     * yet.
      */
     private boolean isVoid(Disruption disruption) {
         try {

@@ -14,11 +14,11 @@ import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
- * Decides whether some of the voters would keep a quorum without the others. They do if one of them could lead: it must
- * be connected to enough working voters, which need not be connected to each other. The agent's own operations require
- * {@link Answer#YES}, and the guard blocks a job only on {@link Answer#NO}.
+ * Decides whether the remaining voters would keep a quorum if some voters stop. They do if one of them could lead: it must be
+ * connected to enough working voters, which need not be connected to each other. The agent's own operations require {@link
+ * Answer#YES}. The guard, which delays the restarts and reboots of other programs, blocks them only on {@link Answer#NO}.
  *
- * <p>Only this agent's own measurements count, never a finding that was read from etcd.
+ * <p>The answer rests only on this agent's own measurements, never on the findings that other agents publish in etcd.
  *
  * @param voters the voters that would remain
  * @param required the quorum size. As in etcd, it depends on all listed voters, including unstarted and dead ones
@@ -53,7 +53,7 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
                 cluster, voters.stream().filter(stopped.negate()).toList(), required);
     }
 
-    /** Returns whether these voters are known to keep a quorum if one more is listed beside them, and does not start. */
+    /** Returns whether these voters are known to keep a quorum if a new voter is added to the member list but never starts. */
     public boolean toleratesUnstartedVoter() {
         return new RemainingQuorum(cluster, voters, (voters.size() + 1) / 2 + 1).answer() == Answer.YES;
     }
@@ -89,8 +89,8 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
     }
 
     /**
-     * Returns whether a voter takes part in the quorum. A status alone does not show that, because etcd answers it from
-     * memory, even if its disk hangs or the leader does not hear it.
+     * Returns whether a voter takes part in the quorum. A response to a status request is no proof, because etcd answers from
+     * memory, even if its disk hangs or its messages do not reach the leader.
      */
     public Answer works(Member voter) {
         if (cluster.isHealthy(voter)) {
@@ -99,7 +99,8 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
         if (!seemsDown(voter)) {
             return Answer.UNKNOWN;
         }
-        // One serving voter proves a quorum. If too few are seen to work, some of the live ones only seem to be down.
+        // A voter that serves linearizable reads proves that a quorum exists. If fewer voters than a quorum seem to be
+        // up, some observation is wrong, so any voter whose process is alive may be working.
         MemberList list = cluster.members().orElseThrow();
         boolean contradicted = !cluster.servingVoters().isEmpty()
                 && list.voters().stream().filter(other -> !seemsDown(other)).count() < list.quorum();
@@ -119,8 +120,8 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
     }
 
     /**
-     * Returns whether the link between two members works, which is assumed unless etcd reports otherwise. The report of
-     * one end is no proof: it can be outdated, and Raft gets by with connections in one direction.
+     * Returns whether the link between two members works, which is assumed unless etcd reports it as lost. Only reports from
+     * both ends prove the loss: a single report can be outdated, and Raft gets by with connections in one direction.
      */
     private Answer linkWorks(Member first, Member second) {
         long reportingEnds = lostLinks()
@@ -167,8 +168,8 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
     }
 
     /**
-     * Returns how many more voters may fail, whichever they are. A voter that could not reconnect does not count. No gate
-     * uses this, so here the findings of other agents count too.
+     * Returns how many more voters may fail, whichever they are. Counts only the voters that are expected to reconnect and to
+     * survive a restart. No gate uses the result, so the findings of other agents count here too.
      */
     public FailureTolerance failureTolerance() {
         List<Member> reliable = voters.stream().filter(cluster::isReliable).toList();
@@ -181,8 +182,8 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
     }
 
     /**
-     * Returns whether the quorum survives every choice of that many failing voters from an index on. Without a lost
-     * link, only their number matters, which the caller must have checked.
+     * Returns whether the quorum survives the loss of any {@code failures} voters at index {@code from} or later. If no link is
+     * lost, no combinations are tried: the caller must have checked that enough voters would remain.
      */
     private boolean survives(int failures, int from) {
         if (failures == 0 || lostLinks().findAny().isEmpty()) {

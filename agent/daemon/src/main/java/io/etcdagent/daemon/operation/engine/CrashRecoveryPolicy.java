@@ -13,14 +13,14 @@ import org.jspecify.annotations.Nullable;
 /** The decisions of {@link CrashRecovery}. Performs no I/O. */
 final class CrashRecoveryPolicy {
 
-    /** What a pass does once etcd has been started, if it had to be. */
+    /** The next step of a crash recovery pass, which has already started etcd if the checkpoint called for that. */
     enum Action {
         NONE,
-        /** Never start etcd. Finish once systemd has no job for the unit, and the member is healthy or down. */
+        /** Another program stops etcd, so never start it. Finish once the unit has no job, and the member is healthy or down. */
         AWAIT_GUARDED_JOB,
         /** Wait until the unit shows whether an interrupted stop has taken effect. */
         AWAIT_STOP,
-        /** An explicit stop never took effect: cancel its job, and go on as for {@link #VERIFY}. */
+        /** A stop for maintenance never took effect: cancel its systemd job, and go on as for {@link #VERIFY}. */
         REVERT_STOP,
         /** Leave the member down until an operator starts it. A reboot's record is kept until the host has rebooted. */
         KEEP_STOPPED,
@@ -60,8 +60,9 @@ final class CrashRecoveryPolicy {
         boolean undone =
                 running == null && latest != null && latest.operationId().equals(record.operation());
         if (record.isKeepingMemberDown() && running == null && !undone) {
-            // If the final gate check refuses a stop and there is no quorum, the record cannot be removed. A later
-            // operation may then overwrite the checkpoint of that stop.
+            // An active unit suggests that the record is left over from a stop that never happened: the final gate
+            // check refused it, the record could not be removed without a quorum, and a later operation overwrote the
+            // checkpoint of that stop.
             boolean neverStopped = record.phase() == Phase.STOP
                     && unit.filter(UnitState::isActive).isPresent();
             return neverStopped ? Action.VERIFY : Action.KEEP_STOPPED;
@@ -95,7 +96,7 @@ final class CrashRecoveryPolicy {
         if (!verified) {
             return OperationOutcome.FAILED_VERIFICATION;
         }
-        // These operations leave their last step to systemd or to the next boot.
+        // These were not cut short: a guarded stop leaves the start of etcd to systemd, and a reboot to the next boot.
         if (running.kind() == OperationKind.GUARD || (running.kind().endsWithBoot() && rebooted)) {
             return OperationOutcome.COMPLETED;
         }
@@ -103,8 +104,8 @@ final class CrashRecoveryPolicy {
     }
 
     /**
-     * Returns whether the checkpoint or the record shows a guarded stop. Either is sufficient, because the checkpoint
-     * can be lost and the record can be removed by force.
+     * Returns whether the checkpoint or the record shows a guarded stop, in which the agent lets another program's systemd job
+     * stop etcd. Either is sufficient, because the checkpoint can be lost and the record can be removed by force.
      */
     private static boolean isGuardedStop(@Nullable OperationCheckpoint running, @Nullable Disruption disruption) {
         if (running != null && running.mayHaveStoppedEtcd()) {

@@ -176,8 +176,8 @@ public final class StopGates {
     /**
      * Returns a failure unless a quorum currently confirms the member list and the list belongs to the recorded
      * cluster. The other gates count the members in this list, so a stale list or another cluster's list would
-     * invalidate them. The check also fails if this agent cannot parse a high-water record, because that record may
-     * indicate a rollback.
+     * invalidate them. The check also fails if this agent cannot parse a high-water mark (the log position that a member
+     * is known to have reached), because that mark may reveal a rollback.
      */
     public static Optional<GateResult> checkMemberList(ClusterView cluster) {
         if (cluster.clusterMismatch().isPresent()) {
@@ -227,9 +227,9 @@ public final class StopGates {
     }
 
     /**
-     * Passes if the other voters are healthy, and none would be lost with its next restart. This is the only gate that
-     * reads another agent's finding, because only that agent sees the files. A forged one can only refuse a stop.
-     * A member that has lost its own files is exempt, or two such members would block each other's replacement.
+     * Passes if the other voters are healthy, and each still has the files to start again. This is the only gate that trusts a
+     * finding of another agent, because only that agent sees its member's files. A forged finding can only refuse a stop. The
+     * files are not checked if the local member has lost its own, or two such members would block each other's replacement.
      */
     private static GateResult othersReliable(OtherMembers others) {
         ClusterView cluster = others.cluster();
@@ -293,8 +293,8 @@ public final class StopGates {
     }
 
     /**
-     * Passes if no other member is a learner, except a standby. A learner puts load on the leader until it has caught
-     * up. The disruption record covers the agents' own joins.
+     * Passes if no other member is a learner that is still catching up, which puts load on the leader. A learner that has
+     * caught up (a standby) is allowed. While an agent adds a member, its disruption record blocks the stop in any case.
      */
     private static GateResult noLearnerJoining(OtherMembers others) {
         return noMemberJoining(others.all().stream()
@@ -361,7 +361,7 @@ public final class StopGates {
                     "The reported leader " + leaderId.hex() + " is not a voter in the member list.", AWAIT_ELECTION);
         }
         if (!others.isSubject(leader) && others.cluster().isDiverged(leader)) {
-            // A new member gets its data from the leader.
+            // A new or recovered member would copy the leader's diverged data.
             return fail("The data of the leader " + leader.label() + " differs from that of the majority.")
                     .withCause(unreachableCause);
         }

@@ -48,7 +48,7 @@ public final class EtcdStarter {
         }
     }
 
-    /** Judges a start that an operator has requested, which also ends a stop for a rebuild. */
+    /** Judges an operator's start. Ignores that the member was stopped for a rebuild, which {@code StartGates} checks instead. */
     public StartVerdict judgeRequest(Examination examination) {
         return StartSafety.judge(
                 runPreflight().excluding(Set.of(PreflightFinding.Kind.STOPPED_FOR_REBUILD)), Optional.of(examination));

@@ -21,8 +21,8 @@ import java.util.Optional;
 public final class StartSafety {
 
     /**
-     * What etcd's log and its whole WAL show. Reading them takes up to a minute, so the agent does not wait for that
-     * when it starts a member again that it has stopped.
+     * What etcd's log and its whole WAL show. Reading them takes up to a minute, so the agent skips this examination
+     * when it restarts a member that it has stopped itself.
      *
      * @param cluster the cluster that this agent knows, in which the member would start
      */
@@ -58,8 +58,9 @@ public final class StartSafety {
     }
 
     /**
-     * Returns whether a member that was stopped for a rebuild may come back by itself, because its cluster serves
-     * anyway. That the source still responds is no such proof: it may be about to commit.
+     * Returns whether a member that was stopped for a rebuild on another host may start again: only if its old cluster serves,
+     * and no other cluster is seen. It is not enough that the rebuilding host still responds as a member of the old cluster,
+     * because that host may be about to pass its point of no return.
      */
     public static boolean mayReturnAfterRebuildStop(ClusterView cluster) {
         return cluster.otherClusters().isEmpty() && cluster.quorum() == Quorum.SERVING;
@@ -67,7 +68,7 @@ public final class StartSafety {
 
     private static List<PreflightFinding> findHazards(Examination examination) {
         ClusterView cluster = examination.cluster();
-        // The preflight of an assessment has judged this host against the successor, if there is one.
+        // The preflight may have checked against a cluster that has replaced the member's own, so check its own here.
         List<PreflightFinding> hazards = new ArrayList<>(HostPreflight.checkCluster(cluster));
         if (examination.uniqueWrites().level() == UniqueWrites.Level.CERTAIN) {
             // The member could win an election, and erase the cluster's later writes.
@@ -76,7 +77,7 @@ public final class StartSafety {
         }
         if (examination.data() == Data.ROLLED_BACK
                 && RemainingQuorum.of(cluster).without(cluster::isLocal).answer() == Answer.YES) {
-            // The others do not need this member, which panics if the leader remembers how far it had come.
+            // The others have a quorum without this member, whose etcd panics if the leader recalls its longer log.
             boolean serving = cluster.localMember().filter(cluster::isServing).isPresent();
             hazards.add(new PreflightFinding(
                     Kind.MEMBER_ROLLED_BACK,
