@@ -39,13 +39,13 @@ class AgentConfigTest {
     private static final EtcdDiscovery.DiscoveryResult DISCOVERY_RESULT =
             DiscoveryFixture.runningMember("http://127.0.0.1:2379", Optional.empty(), Optional.empty());
 
-    private record InvalidValueScanner(Setting setting, List<String> values) {}
+    private record InvalidValues(Setting setting, List<String> values) {}
 
-    private static InvalidValueScanner invalid(Setting setting, String... values) {
-        return new InvalidValueScanner(setting, List.of(values));
+    private static InvalidValues invalid(Setting setting, String... values) {
+        return new InvalidValues(setting, List.of(values));
     }
 
-    private static Stream<InvalidValueScanner> invalidValues() {
+    private static Stream<InvalidValues> invalidValues() {
         return Stream.of(
                 invalid(Setting.SOCKET, "agent.sock", ""),
                 invalid(Setting.STATE_DIR, "var/lib"),
@@ -240,7 +240,7 @@ class AgentConfigTest {
 
     @ParameterizedTest
     @MethodSource("invalidValues")
-    void parse_invalidValue_reportsVariableAndValue(InvalidValueScanner invalidValues) {
+    void parse_invalidValue_reportsVariableAndValue(InvalidValues invalidValues) {
         String variable = invalidValues.setting().variable();
         for (String value : invalidValues.values()) {
             List<String> errors = errors(Map.of(variable, value));
@@ -254,7 +254,7 @@ class AgentConfigTest {
     @Test
     void invalidValues_coverEverySetting() {
         Set<Setting> covered = EnumSet.noneOf(Setting.class);
-        invalidValues().map(InvalidValueScanner::setting).forEach(covered::add);
+        invalidValues().map(InvalidValues::setting).forEach(covered::add);
 
         // Any string is a valid user name.
         assertEquals(EnumSet.complementOf(EnumSet.of(Setting.ETCD_USER)), covered);
