@@ -33,25 +33,10 @@ public record GateView(
         @Nullable String causedBy,
         @Nullable List<String> loss,
         @Nullable Boolean skipped) {
-    /** Creates the result of a check that was not skipped. */
-    public GateView(
-            String name,
-            boolean hard,
-            boolean passed,
-            String evidence,
-            @Nullable String remedy,
-            List<NextStep> next,
-            boolean overridden,
-            @Nullable RetryOption retryWith,
-            @Nullable String causedBy,
-            @Nullable List<String> loss) {
-        this(name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, null);
-    }
-
     /** Creates a result without next steps, a retry option or a cause. */
     public GateView(
             GateId id, boolean hard, boolean passed, String evidence, @Nullable String remedy, boolean overridden) {
-        this(id.wireName(), hard, passed, evidence, remedy, List.of(), overridden, null, null, null);
+        this(id.wireName(), hard, passed, evidence, remedy, List.of(), overridden, null, null, null, null);
     }
 
     /** Returns the result of a hard gate that passed. */
@@ -61,7 +46,7 @@ public record GateView(
 
     /** Returns the result of a hard gate that failed. */
     public static GateView fail(GateId id, String evidence, NextStep... next) {
-        return new GateView(id.wireName(), true, false, evidence, null, List.of(next), false, null, null, null);
+        return new GateView(id.wireName(), true, false, evidence, null, List.of(next), false, null, null, null, null);
     }
 
     public GateView withEvidence(String text) {

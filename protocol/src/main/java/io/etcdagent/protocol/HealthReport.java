@@ -37,15 +37,13 @@ public record HealthReport(
         @Nullable LastIncident lastIncident)
         implements HealthReportBuilder.With {
 
-    /** Creates a report whose overall verdict is derived from the cluster and node verdicts. */
+    /** Creates a report without reasons, checks or next steps, whose verdict is the worse of the cluster's and the node's. */
     public HealthReport(
             ClusterHealth cluster,
             List<MemberHealth> members,
             NodeHealth node,
             @Nullable DisruptionView disruption,
-            @Nullable RolloutView rollout,
-            List<CheckView> checks,
-            List<NextStep> next) {
+            @Nullable RolloutView rollout) {
         this(
                 cluster.verdict().worst(node.verdict()),
                 cluster,
@@ -55,19 +53,9 @@ public record HealthReport(
                 null,
                 disruption,
                 rollout,
-                checks,
-                next,
+                List.of(),
+                List.of(),
                 null);
-    }
-
-    /** Creates a report without detailed checks or next steps. */
-    public HealthReport(
-            ClusterHealth cluster,
-            List<MemberHealth> members,
-            NodeHealth node,
-            @Nullable DisruptionView disruption,
-            @Nullable RolloutView rollout) {
-        this(cluster, members, node, disruption, rollout, List.of(), List.of());
     }
 
     /**

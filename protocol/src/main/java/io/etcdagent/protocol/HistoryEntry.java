@@ -115,17 +115,12 @@ public record HistoryEntry(
             return whole.withParts(joinParts(both, whole));
         }
         HistoryEntry first = Collections.min(both, Comparator.comparing(HistoryEntry::start));
-        return new HistoryEntry(
-                first.id,
-                whole.kind,
-                whole.subject,
-                joinOutcomes(other),
-                first.reason,
-                first.requestedBy,
-                first.startedAt,
-                Collections.max(both, Comparator.comparing(HistoryEntry::end)).endedAt,
-                1,
-                joinParts(both, whole));
+        return first.withKind(whole.kind)
+                .withSubject(whole.subject)
+                .withOutcome(joinOutcomes(other))
+                .withEndedAt(Collections.max(both, Comparator.comparing(HistoryEntry::end)).endedAt)
+                .withCount(1)
+                .withParts(joinParts(both, whole));
     }
 
     private RequestOutcome joinOutcomes(HistoryEntry other) {

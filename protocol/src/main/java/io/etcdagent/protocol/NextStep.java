@@ -228,10 +228,6 @@ public record NextStep(
         return forCaller(purpose.isEmpty() ? "Run" : purpose, line).onlyIf(condition);
     }
 
-    public NextStep withPrefix(String prefix) {
-        return withPurpose(prefix + purpose);
-    }
-
     public NextStep onlyIf(@Nullable Condition precondition) {
         return new NextStep(purpose, command, target, precondition, place, actions);
     }

@@ -53,20 +53,14 @@ public record Reason(
 
     /** Creates a problem that has no rank yet. */
     public static Reason of(DiagnosisId id, String message) {
-        return new Reason(
-                id.wireName(),
-                Impact.PROBLEM,
-                0,
-                false,
-                List.of(),
-                message,
-                null,
-                null,
-                null,
-                List.of(),
-                null,
-                null,
-                List.of());
+        return ReasonBuilder.builder()
+                .id(id.wireName())
+                .impact(Impact.PROBLEM)
+                .memberIds(List.of())
+                .message(message)
+                .details(List.of())
+                .next(List.of())
+                .build();
     }
 
     public boolean is(DiagnosisId candidate) {

@@ -30,11 +30,6 @@ public record RolloutRequest(
         @Nullable List<String> overrides)
         implements RolloutRequestBuilder.With {
 
-    /** Returns a request with no fields set, which restarts all members. */
-    public static RolloutRequest defaults() {
-        return RolloutRequestBuilder.builder().build();
-    }
-
     /** Returns a request for all members with default options. */
     public static RolloutRequest of(RolloutKind kind) {
         return RolloutRequestBuilder.builder().kind(kind).build();

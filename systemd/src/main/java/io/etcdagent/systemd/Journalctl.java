@@ -54,13 +54,13 @@ public final class Journalctl {
 
     private List<String> readTail(String source, String filter, int maxLines) throws SystemdException {
         LineTail tail = new LineTail(maxLines);
-        if (read(source, List.of("--lines=" + maxLines, filter), tail, MAX_TAIL_BYTES)) {
+        if (read(source, List.of("--lines=" + maxLines, filter), tail)) {
             return tail.lines();
         }
         // The log is flooded, so read it from its end. That is not the default, because it reverses multiline entries.
         AtomicInteger count = new AtomicInteger();
         tail = new LineTail(maxLines, line -> count.incrementAndGet() <= maxLines);
-        read(source, List.of("--reverse", "--lines=" + maxLines, filter), tail, MAX_TAIL_BYTES);
+        read(source, List.of("--reverse", "--lines=" + maxLines, filter), tail);
         List<String> lines = new ArrayList<>(tail.lines());
         // Empty lines stand for the unread entries, because a short result would pass for a complete log.
         lines.addAll(Collections.nCopies(maxLines - lines.size(), ""));
@@ -84,8 +84,7 @@ public final class Journalctl {
                         "--since=-" + period.toSeconds() + "s",
                         "--lines=" + maxEntries,
                         INVOCATION_FILTER + invocationId),
-                lines,
-                MAX_TAIL_BYTES);
+                lines);
         List<Entry> entries = new ArrayList<>();
         for (String line : lines.lines()) {
             Matcher header = ENTRY_HEADER.matcher(line);
@@ -101,12 +100,12 @@ public final class Journalctl {
      * Runs journalctl, and returns whether its output was within the limit. Uses plain text, because the JSON output
      * omits messages over 4 KiB and encodes colored ones as byte arrays.
      */
-    private boolean read(String source, List<String> options, LineTail output, long maxBytes) throws SystemdException {
+    private boolean read(String source, List<String> options, LineTail output) throws SystemdException {
         List<String> argv = new ArrayList<>(List.of(program, "--quiet", "--no-pager", "--output=cat"));
         argv.addAll(options);
         try {
             Command.Result result =
-                    new Command(argv, timeout).run(output, maxBytes).orElse(null);
+                    new Command(argv, timeout).run(output, MAX_TAIL_BYTES).orElse(null);
             if (result != null && !result.succeeded()) {
                 throw new IOException("access requires root or the systemd-journal group (exit " + result.exitStatus()
                         + ": " + result.firstErrorLine() + ")");

@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Timeout;
 class FollowUpCommandTest extends CtlFixture {
 
     private static GateView failedGate(String name, @Nullable RetryOption retry) {
-        return new GateView(name, false, false, "Evidence.", "Remedy", List.of(), false, retry, null, null);
+        return new GateView(name, false, false, "Evidence.", "Remedy", List.of(), false, retry, null, null, null);
     }
 
     private static Script operationResponse(OperationState state, GateView... gates) {

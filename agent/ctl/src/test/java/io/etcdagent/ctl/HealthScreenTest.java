@@ -44,7 +44,8 @@ final class HealthScreenTest extends CtlFixture {
                         .raftAppliedIndex(1)
                         .build())
                 .toList();
-        return json(new HealthReport(cluster, members, ResponseFixtures.HEALTHY_NODE, null, null, List.of(), steps)
+        return json(new HealthReport(cluster, members, ResponseFixtures.HEALTHY_NODE, null, null)
+                .withNext(steps)
                 .withReasons(reasons));
     }
 

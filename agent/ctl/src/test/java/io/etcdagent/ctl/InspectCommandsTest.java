@@ -99,8 +99,8 @@ final class InspectCommandsTest extends CtlFixture {
                         List.of(UNHEALTHY_MEMBER, local),
                         HEALTHY_NODE,
                         null,
-                        null,
-                        List.of(),
+                        null)
+                .withNext(
                         List.of(NextStep.forCaller("To speed up writes", command), NextStep.manual("Repair the disk")))
                 .withReasons(List.of(
                         Reason.of(
@@ -183,18 +183,12 @@ final class InspectCommandsTest extends CtlFixture {
 
     @Test
     void health_listsChecksOnlyIfDetailIsSet() throws IOException {
-        startAgent(json(new HealthReport(
-                HEALTHY_CLUSTER,
-                List.of(),
-                HEALTHY_NODE,
-                null,
-                null,
-                List.of(
+        startAgent(json(new HealthReport(HEALTHY_CLUSTER, List.of(), HEALTHY_NODE, null, null)
+                .withChecks(List.of(
                         check("quota-usage", CheckState.CRITICAL, 80.0, "percent", "Defragment."),
                         check("compaction", CheckState.WARNING, 0.01, "seconds", null),
                         check("certificate-expiry", CheckState.OK, 604_800.0, "seconds", null),
-                        check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)),
-                List.of())));
+                        check("peer-round-trip", CheckState.UNKNOWN, 0.1, "seconds", null)))));
 
         String summary = ctl("health").out();
         CtlResult detail = ctl("health", "--detail");

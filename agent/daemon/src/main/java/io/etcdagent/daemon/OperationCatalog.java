@@ -59,8 +59,7 @@ public record OperationCatalog(
             case REMOVE -> onMember(run -> new RemoveOperation(run, services));
             case LEAVE ->
                 new OperationSpec(
-                        this::lastKnownNode,
-                        run -> new LeaveOperation(run, services, replacement.memberData()::directory));
+                        this::lastKnownNode, run -> new LeaveOperation(run, services, replacement.memberData()));
             case RECOVER ->
                 new OperationSpec(
                         services.localEtcd()::configuredNode, run -> new RecoverOperation(run, services, replacement));

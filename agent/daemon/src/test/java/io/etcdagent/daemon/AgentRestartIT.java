@@ -16,6 +16,7 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutRequestBuilder;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.FaultPoints;
@@ -96,7 +97,8 @@ final class AgentRestartIT {
                 () -> agent.startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("a test")));
         assertRefusedBecauseOfPeer(peer, refusal.gates());
         assertEquals(initialRefusals + 4, refusalCount(agent));
-        RolloutView plan = agent.startRollout(RolloutRequest.defaults().withDryRun(true));
+        RolloutView plan =
+                agent.startRollout(RolloutRequestBuilder.builder().build().withDryRun(true));
         assertTrue(
                 plan.gates().stream().anyMatch(gate -> gate.is(GateId.OTHERS_HEALTHY) && !gate.passed()),
                 plan::toString);

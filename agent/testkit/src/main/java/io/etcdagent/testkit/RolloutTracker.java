@@ -1,6 +1,7 @@
 package io.etcdagent.testkit;
 
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutRequestBuilder;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -35,7 +36,8 @@ public final class RolloutTracker {
         return start(
                 agents,
                 initiator,
-                RolloutRequest.defaults()
+                RolloutRequestBuilder.builder()
+                        .build()
                         .withReason("a test")
                         .withSettleSeconds(0.2)
                         .withMembers(names));
@@ -43,7 +45,7 @@ public final class RolloutTracker {
 
     /** Returns the agents in the order in which a rollout would currently restart them. */
     public static List<TestAgent> plannedOrder(TestAgents agents) throws AgentException {
-        RolloutRequest dryRun = RolloutRequest.defaults().withDryRun(true);
+        RolloutRequest dryRun = RolloutRequestBuilder.builder().build().withDryRun(true);
         return agents.get(0).startRollout(dryRun).members().stream()
                 .map(member -> findAgent(agents, member.name()))
                 .toList();

@@ -88,7 +88,7 @@ public final class AgentClient {
 
     /** Diagnoses why the agent's member is down or unhealthy. */
     public DiagnosisReport diagnosis() throws AgentException {
-        return new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT)).get(Routes.DIAGNOSIS, DiagnosisReport.class);
+        return forHostChecks().get(Routes.DIAGNOSIS, DiagnosisReport.class);
     }
 
     public LockView lock() throws AgentException {
@@ -159,7 +159,7 @@ public final class AgentClient {
         return forHostChecks().post(Routes.ROLLOUTS, request, Optional.of(idempotencyKey), RolloutView.class);
     }
 
-    /** Returns a client that waits while every host checks itself. */
+    /** Returns a client that waits while hosts check themselves. */
     private AgentClient forHostChecks() {
         return new AgentClient(transport, timeout.plus(WAL_READ_TIMEOUT));
     }
@@ -282,7 +282,7 @@ public final class AgentClient {
 
     private <T extends Record> T call(ClassicHttpRequest request, byte[] json, Class<T> type) throws AgentException {
         try (Exchange exchange = send(request, json, Routes.JSON)) {
-            return read(exchange, type);
+            return read(exchange, body -> Messages.read(body, type));
         }
     }
 
@@ -313,7 +313,7 @@ public final class AgentClient {
             String actualType = exchange.mediaType();
             int status = exchange.status();
             if (actualType.equals(Routes.PROBLEM_JSON)) {
-                throw new AgentProblemException(read(exchange, Problem.class));
+                throw new AgentProblemException(read(exchange, body -> Messages.read(body, Problem.class)));
             }
             if (!actualType.equals(expectedType) || (status > 299 && status != HTTP_UNAVAILABLE)) {
                 throw exchange.protocolError(
@@ -326,10 +326,6 @@ public final class AgentClient {
             exchange.close();
             throw e;
         }
-    }
-
-    private static <T extends Record> T read(Exchange exchange, Class<T> type) throws AgentException {
-        return read(exchange, body -> Messages.read(body, type));
     }
 
     private static <T extends Record> T read(Exchange exchange, EventStream.LineParser<T> parser)

@@ -11,7 +11,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /**
  * Connects to the socket of a remote agent through the caller's own {@code ssh}, with its configuration, keys and
@@ -123,8 +122,8 @@ public final class SshTransport extends Transport {
         }
         words.addAll(List.of("sh", "-c", CTL_SCRIPT, "sh"));
         words.addAll(arguments);
-        String command = words.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
-        return login.session(List.of(withTerminal ? "-qt" : "-T", connectTimeout(LOGIN_TIMEOUT)), command);
+        return login.session(
+                List.of(withTerminal ? "-qt" : "-T", connectTimeout(LOGIN_TIMEOUT)), ShellWords.join(words));
     }
 
     /** Logs out. No connection can be opened afterward. */

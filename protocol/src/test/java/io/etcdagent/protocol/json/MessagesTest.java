@@ -76,7 +76,7 @@ class MessagesTest {
         GateView gate = read(
                 "{\"name\":\"n\",\"weight\":{\"a\":[1,{\"b\":null}]},\"hard\":true,\"passed\":false,\"evidence\":\"e\",\"next\":[],\"z\":1.5}",
                 GateView.class);
-        assertEquals(new GateView("n", true, false, "e", null, List.of(), false, null, null, null), gate);
+        assertEquals(new GateView("n", true, false, "e", null, List.of(), false, null, null, null, null), gate);
     }
 
     @Test

@@ -19,10 +19,8 @@ import io.etcdagent.protocol.SavedSnapshot;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.Download;
-import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -77,14 +75,7 @@ public final class SnapshotCommand implements ClusterCommand {
         SavedSnapshot result;
         try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT);
                 ProgressLine progress = new ProgressLine(ctl.terminal())) {
-            long startNanos = System.nanoTime();
-            result = target.save(
-                    download,
-                    received -> progress.update(() -> new TransferProgress(
-                                    received,
-                                    download.contentLength(),
-                                    Duration.ofNanos(System.nanoTime() - startNanos))
-                            .describe()));
+            result = target.save(download, progress.trackTransfer(download.contentLength()));
         } catch (IOException e) {
             throw new CommandException(
                     ExitCode.FAILED, Notice.of("No snapshot was saved.").withDetail(String.valueOf(e.getMessage())), e);

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.core;
 
+import io.etcdagent.ctl.core.OperationRunner.Attempt;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Action.Show;
@@ -11,6 +12,7 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import io.etcdagent.protocol.client.EventStream;
+import java.net.HttpURLConnection;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
@@ -27,16 +29,7 @@ public final class EventFollower<T extends Record> {
     /** How long to keep trying to reach the agent: long enough for its host to reboot. */
     public static final Duration RECONNECT_TIMEOUT = Duration.ofMinutes(10);
 
-    private static final int NOT_FOUND = 404;
-    private static final int UNAVAILABLE = 503;
-
-    /** Opens the stream. After a reconnect, the stream may replay earlier events. */
-    @FunctionalInterface
-    public interface EventSource<T extends Record> {
-        EventStream<T> open() throws AgentException;
-    }
-
-    private final EventSource<T> source;
+    private final Attempt<EventStream<T>> source;
     private final Predicate<T> isLast;
     private final Consumer<String> statusListener;
     private final Duration reconnectTimeout;
@@ -49,10 +42,11 @@ public final class EventFollower<T extends Record> {
     /**
      * Creates an instance without connecting.
      *
+     * @param source opens the stream, which may replay earlier events after a reconnect
      * @param statusListener receives messages about lost and restored connections
      */
     public EventFollower(
-            EventSource<T> source,
+            Attempt<EventStream<T>> source,
             Predicate<T> isLast,
             Consumer<String> statusListener,
             Duration reconnectTimeout,
@@ -99,7 +93,7 @@ public final class EventFollower<T extends Record> {
     private Optional<T> readEvents(Consumer<T> listener) throws AgentException, CommandException, InterruptedException {
         String reason = "The agent closed the connection.";
         AgentException failure = null;
-        try (EventStream<T> events = source.open()) {
+        try (EventStream<T> events = source.send()) {
             for (Optional<T> event = events.next(); event.isPresent(); event = events.next()) {
                 onConnected();
                 listener.accept(event.get());
@@ -115,10 +109,10 @@ public final class EventFollower<T extends Record> {
             failure = e;
         } catch (AgentProblemException e) {
             int status = e.problem().status();
-            if (disconnectedAtNanos != null && status == NOT_FOUND) {
+            if (disconnectedAtNanos != null && status == HttpURLConnection.HTTP_NOT_FOUND) {
                 throw outcomeUnknown(
                         Notice.of("Result unknown: the agent was restarted and has no record of this operation."));
-            } else if (status != UNAVAILABLE) {
+            } else if (status != HttpURLConnection.HTTP_UNAVAILABLE) {
                 throw e;
             }
             // The agent has just been restarted, or the cluster is electing a leader.

@@ -169,8 +169,6 @@ public final class FollowUpCommand {
         return command
                 + parameters
                 + arguments.stream().map(argument -> " " + argument).collect(Collectors.joining())
-                + (trailing.isEmpty()
-                        ? ""
-                        : trailing.stream().map(ShellWords::quote).collect(Collectors.joining(" ", " -- ", "")));
+                + (trailing.isEmpty() ? "" : " -- " + ShellWords.join(trailing));
     }
 }

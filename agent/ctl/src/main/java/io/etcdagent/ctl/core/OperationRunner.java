@@ -202,9 +202,7 @@ public final class OperationRunner {
         if (latest) {
             terminal.print(formatResult(result, ctl.steps(host)));
         } else {
-            Notice notice = toNotice(result);
-            terminal.print(NoticeLayout.format(
-                    new Notice(notice.summary(), notice.details(), List.of()), color(result.state())));
+            terminal.print(NoticeLayout.format(toNotice(result).withoutSteps(), color(result.state())));
             terminal.print(NoticeLayout.formatFailedGates(result.gates()));
         }
     }
@@ -252,7 +250,7 @@ public final class OperationRunner {
         return retry(() -> host.client().startOperation(request, idempotencyKey), timeout, patient);
     }
 
-    /** A mutating request that can be repeated. */
+    /** A request that can be repeated. */
     @FunctionalInterface
     public interface Attempt<T> {
         T send() throws AgentException, CommandException;

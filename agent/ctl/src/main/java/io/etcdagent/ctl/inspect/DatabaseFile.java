@@ -43,15 +43,7 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Reads the database file that {@code --file} names, and prints its keys as if an agent had sent them. */
-final class DatabaseFile {
-
-    private final EtcdAgentCtl ctl;
-    private final Path file;
-
-    DatabaseFile(EtcdAgentCtl ctl, Path file) {
-        this.ctl = ctl;
-        this.file = file;
-    }
+record DatabaseFile(EtcdAgentCtl ctl, Path file) {
 
     ExitCode printKeys(byte[] prefix, OptionalLong revision, boolean keysOnly, List<Column> columns)
             throws AgentException, CommandException {

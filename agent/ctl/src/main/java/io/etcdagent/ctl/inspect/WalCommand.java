@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.inspect;
 
+import static java.lang.Long.toUnsignedString;
+
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
@@ -102,9 +104,9 @@ public final class WalCommand {
                     + wal.entries().map(WalSummaryCommand::formatRange).orElse("none"));
             lines.add("  State:   "
                     + wal.hardState()
-                            .map(state -> "term " + formatUnsigned(state.term()) + ", vote "
+                            .map(state -> "term " + toUnsignedString(state.term()) + ", vote "
                                     + (state.vote().equals("0") ? "none" : state.vote()) + ", commit index "
-                                    + formatUnsigned(state.commit()))
+                                    + toUnsignedString(state.commit()))
                             .orElse("none (no hard state record)"));
             lines.add("  End:     " + wal.end().segment() + " at offset "
                     + wal.end().offset());
@@ -114,7 +116,7 @@ public final class WalCommand {
                                     + wal.startSnapshot()
                                             .map(name -> "snapshot " + name)
                                             .orElse("the first entry")
-                                    + ", up to entry " + formatUnsigned(wal.lastReplayedIndex())
+                                    + ", up to entry " + toUnsignedString(wal.lastReplayedIndex())
                             : Color.RED.apply("etcd cannot start from this WAL")));
             wal.corruptions().forEach(corruption -> lines.addAll(formatCorruption(corruption)));
             if (wal.running()) {
@@ -138,8 +140,8 @@ public final class WalCommand {
         }
 
         private static String formatRange(WalSummary.Entries entries) {
-            return formatUnsigned(entries.firstIndex()) + " (term " + formatUnsigned(entries.firstTerm()) + ") to "
-                    + formatUnsigned(entries.lastIndex()) + " (term " + formatUnsigned(entries.lastTerm()) + ")";
+            return toUnsignedString(entries.firstIndex()) + " (term " + toUnsignedString(entries.firstTerm()) + ") to "
+                    + toUnsignedString(entries.lastIndex()) + " (term " + toUnsignedString(entries.lastTerm()) + ")";
         }
     }
 
@@ -157,9 +159,5 @@ public final class WalCommand {
                         Color.YELLOW.apply(corruption.toString()),
                         "  etcd moves this file aside and starts without it.");
         };
-    }
-
-    private static String formatUnsigned(long value) {
-        return Long.toUnsignedString(value);
     }
 }

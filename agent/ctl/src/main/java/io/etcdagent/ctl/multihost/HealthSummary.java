@@ -208,7 +208,9 @@ public final class HealthSummary {
     private static NextStep nameHost(NextStep step, AgentHost host) {
         NextStep named = step.withPurpose(
                 step.purpose().replaceAll("[Tt]his (host|member)", Matcher.quoteReplacement(host.name())));
-        return step.isManual() && step.where().isHere() ? named.withPrefix("On " + host.name() + ": ") : named;
+        return step.isManual() && step.where().isHere()
+                ? named.withPurpose("On " + host.name() + ": " + named.purpose())
+                : named;
     }
 
     /** What a step does, and on which of the listed hosts. */

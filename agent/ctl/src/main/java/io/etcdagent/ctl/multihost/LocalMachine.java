@@ -18,7 +18,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Properties;
 import java.util.concurrent.TimeUnit;
-import java.util.stream.Collectors;
 
 /** Runs the command and the reboot as child processes. */
 record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruption) implements MemberRestart.Machine {
@@ -33,7 +32,7 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
 
     @Override
     public Optional<String> run(List<String> command) throws InterruptedException {
-        String line = command.stream().map(ShellWords::quote).collect(Collectors.joining(" "));
+        String line = ShellWords.join(command);
         terminal.printError(
                 Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
         ProcessBuilder builder = terminal.attach(ChildProcesses.withCallerEnvironment(command));

@@ -319,7 +319,8 @@ public final class RebuildScreen implements Operator {
                 false,
                 RetryOption.ACCEPT_LOSS,
                 null,
-                plan.loss());
+                plan.loss(),
+                null);
         Notice notice = Notice.of((request.dryRun() ? "Dry run: the " : "The ") + noun
                 + " can proceed only if you accept the loss." + UNCHANGED);
         Notice refusal = ctl.withRetryStep(notice, List.of(gate));

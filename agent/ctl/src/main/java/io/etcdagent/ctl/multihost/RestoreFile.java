@@ -11,15 +11,11 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.files.UntrustedLinkException;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.Upload;
-import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
-import java.net.HttpURLConnection;
 import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
 import java.nio.file.AccessDeniedException;
@@ -27,7 +23,6 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
-import java.time.Duration;
 import java.util.Objects;
 import java.util.Set;
 
@@ -87,20 +82,7 @@ public final class RestoreFile {
     /** Copies the file that the request names to a host, which keeps it for that request until the result is closed. */
     public static Upload upload(EtcdAgentCtl ctl, AgentHost host, OperationRequest request)
             throws AgentException, CommandException, InterruptedException {
-        try {
-            return new OperationRunner(ctl, host).sendAfterRestart(() -> send(ctl, host, request));
-        } catch (AgentProblemException e) {
-            int status = e.problem().status();
-            if (status != HttpURLConnection.HTTP_ENTITY_TOO_LARGE && status != HttpURLConnection.HTTP_NOT_FOUND) {
-                throw e;
-            }
-            throw new CommandException(
-                    ExitCode.REFUSED,
-                    Notice.of(NOT_COPIED)
-                            .withDetail("The agent is of an older version, which cannot receive a file.")
-                            .withNext(NextStep.manual("Upgrade etcd-agent on all hosts")),
-                    e);
-        }
+        return new OperationRunner(ctl, host).sendAfterRestart(() -> send(ctl, host, request));
     }
 
     private static Upload send(EtcdAgentCtl ctl, AgentHost host, OperationRequest request)
@@ -109,16 +91,13 @@ public final class RestoreFile {
         try (FileChannel channel = SafeFiles.open(file, Set.of(StandardOpenOption.READ));
                 ProgressLine progress = new ProgressLine(ctl.terminal())) {
             long bytes = channel.size();
-            long startNanos = System.nanoTime();
             return host.client()
                     .upload(
                             Objects.requireNonNull(request.requestId()),
                             Channels.newInputStream(channel),
                             bytes,
                             EtcdAgentCtl.IDLE_TIMEOUT,
-                            sent -> progress.update(() -> new TransferProgress(
-                                            sent, bytes, Duration.ofNanos(System.nanoTime() - startNanos))
-                                    .describe()));
+                            progress.trackTransfer(bytes));
         } catch (IOException e) {
             throw cannotRead(file, e);
         }

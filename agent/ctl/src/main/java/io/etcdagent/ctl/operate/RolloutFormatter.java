@@ -167,7 +167,7 @@ public final class RolloutFormatter {
         // A failure pauses the rollout. The cause is then printed with the result.
         boolean aboutToPause = member.state() == RolloutMemberState.FAILED && rollout.state() == RolloutState.RUNNING;
         boolean showDetail = running ? !MemberProgress.of(member).blockers().isEmpty() : !aboutToPause;
-        return "  " + formatSymbol(member.state()) + ' ' + formatShortName(rollout, member) + ' ' + action
+        return "  " + formatSymbol(member.state()) + ' ' + formatMemberName(member) + ' ' + action
                 + (elapsed.isEmpty() ? "" : " (" + elapsed + ')')
                 + (showDetail ? prefixed(": ", formatDetail(rollout, member)) : "");
     }
@@ -175,7 +175,7 @@ public final class RolloutFormatter {
     /** Returns the question that confirms a plan. */
     static String formatQuestion(RolloutView plan) {
         List<String> names = plan.membersInState(RolloutMemberState.PENDING).stream()
-                .map(member -> formatShortName(plan, member))
+                .map(RolloutFormatter::formatMemberName)
                 .toList();
         return Text.question(
                 plan.kind() == RolloutKind.DEFRAGMENT ? "Defragment" : "Restart",
@@ -244,7 +244,7 @@ public final class RolloutFormatter {
             }
             table.addRow(
                     formatSymbol(member.state()),
-                    formatShortName(rollout, member),
+                    formatMemberName(member),
                     color(member.state()).apply(status),
                     formatElapsed(member, now),
                     detail.strip());
@@ -298,7 +298,7 @@ public final class RolloutFormatter {
             for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.SUCCEEDED)) {
                 Stream.ofNullable(member.notice())
                         .flatMap(result -> result.details().stream())
-                        .forEach(detail -> lines.add("On " + formatShortName(rollout, member) + ": " + detail));
+                        .forEach(detail -> lines.add("On " + formatMemberName(member) + ": " + detail));
             }
         }
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
@@ -401,15 +401,6 @@ public final class RolloutFormatter {
                 .flatMap(List::stream)
                 .forEach(gate -> command.addOption("--override", gate));
         return command.addOption("--reason", rollout.reason());
-    }
-
-    /** Returns the member's name, with its ID only if the name does not identify it. */
-    private static String formatShortName(RolloutView rollout, RolloutMemberView member) {
-        boolean ambiguous = member.name().isEmpty()
-                || rollout.members().stream()
-                        .anyMatch(other -> other.name().equals(member.name())
-                                && !other.id().equals(member.id()));
-        return ambiguous ? formatMemberName(member) : NextStep.sanitizeName(member.name());
     }
 
     private static String formatMemberName(RolloutMemberView member) {

@@ -1,6 +1,9 @@
 package io.etcdagent.ctl.terminal;
 
+import io.etcdagent.protocol.transfer.TransferProgress;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
 import java.util.function.Supplier;
 
 /** A line on standard error that is updated in place, and erased when it is closed. Shown only on a terminal. */
@@ -22,6 +25,13 @@ public final class ProgressLine implements AutoCloseable {
         if (terminal.tty() && System.nanoTime() - lastUpdateNanos > UPDATE_INTERVAL_NANOS) {
             show(text.get());
         }
+    }
+
+    /** Returns a listener for the number of bytes that a transfer, which begins now, has moved so far. */
+    public LongConsumer trackTransfer(long totalBytes) {
+        long startNanos = System.nanoTime();
+        return bytes -> update(() ->
+                new TransferProgress(bytes, totalBytes, Duration.ofNanos(System.nanoTime() - startNanos)).describe());
     }
 
     /** Like {@link #update}, for a rare text that must not be skipped. */

@@ -62,13 +62,8 @@ class HealthSummaryTest {
         UnitView unit = new UnitView("etcd", "systemd", "failed", "failed", null, null, 0, "exit-code");
         NodeHealth node = new NodeHealth(name, name, name, Verdict.UNAVAILABLE, List.of(), unit, "", 0, false, "1");
         return new HealthReport(
-                        new ClusterHealth("c", Verdict.UNAVAILABLE, List.of(), null),
-                        List.of(),
-                        node,
-                        null,
-                        null,
-                        List.of(),
-                        UNIT.spell(plan))
+                        new ClusterHealth("c", Verdict.UNAVAILABLE, List.of(), null), List.of(), node, null, null)
+                .withNext(UNIT.spell(plan))
                 .withReasons(List.of(Reason.of(DiagnosisId.STOPPED, "Down.").withLocal(true)));
     }
 

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
@@ -34,8 +35,6 @@ import org.slf4j.LoggerFactory;
  * warning, and any client of etcd can forge one.
  */
 final class Differences {
-
-    static final String CHECK_ID = "differences";
 
     private static final Logger log = LoggerFactory.getLogger(Differences.class);
 
@@ -135,7 +134,7 @@ final class Differences {
         return sentences.isEmpty()
                 ? Optional.empty()
                 : Optional.of(new CheckView(
-                        CHECK_ID,
+                        DiagnosisId.DIFFERENCES.wireName(),
                         CheckState.WARNING,
                         String.join(" ", sentences),
                         (double) sentences.size(),

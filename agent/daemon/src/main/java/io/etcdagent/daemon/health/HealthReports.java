@@ -198,8 +198,7 @@ public record HealthReports(
         PendingWork pending = operations.pendingWork();
         Optional<String> message = pending instanceof PendingWork.None || pending instanceof PendingWork.MemberUnknown
                 ? rollouts.lastError().filter(error -> view.quorum() == Quorum.SERVING)
-                : Optional.of(
-                        new Notice(pending.notice().summary(), pending.notice().details(), List.of()).text());
+                : Optional.of(pending.notice().withoutSteps().text());
         boolean repeated = pending instanceof PendingWork.Maintenance
                 && record().filter(stored -> stored.disruption().kind().needsExplicitStart())
                         .isPresent();

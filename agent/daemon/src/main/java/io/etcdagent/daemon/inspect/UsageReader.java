@@ -21,6 +21,7 @@ import java.time.Duration;
 import java.util.Base64;
 import java.util.List;
 import java.util.OptionalLong;
+import java.util.function.LongConsumer;
 import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
@@ -76,7 +77,7 @@ final class UsageReader {
     void readFile(KnownDamage damage) throws EtcdException, ClientDisconnectedException {
         Duration timeout = HeldSnapshot.timeoutFor(status.dbSize());
         Deadline deadline = Deadline.after(timeout, nanoClock);
-        MvccStore.Progress progress = bytes -> {
+        LongConsumer progress = bytes -> {
             reportProgress(bytes);
             if (disconnected || deadline.isExpired()) {
                 throw new AbortedException();

@@ -6,7 +6,6 @@ import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -14,7 +13,6 @@ import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
-import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.recover.JoinGates.HostState;
@@ -60,8 +58,6 @@ final class JoinGateCheck {
     /** The results of the checks that take too long to repeat just before the point of no return. */
     private record SlowChecks(Optional<String> permissionError, List<String> peerErrors, PreflightReport preflight) {}
 
-    private final LocalEtcd localEtcd;
-    private final EtcdConnections connections;
     private final OperationServices services;
     private final ReplacementServices replacement;
 
@@ -73,8 +69,6 @@ final class JoinGateCheck {
     private @Nullable Evaluation latest;
 
     JoinGateCheck(OperationServices services, ReplacementServices replacement) {
-        this.localEtcd = services.localEtcd();
-        this.connections = services.connections();
         this.services = services;
         this.replacement = replacement;
     }
@@ -108,12 +102,12 @@ final class JoinGateCheck {
         URI endpoint = URI.create(Objects.requireNonNull(request.endpoint()));
         HostState host = new HostState(
                 services.observer().observe(),
-                localEtcd.configuredMember().orElseThrow(),
+                services.localEtcd().configuredMember().orElseThrow(),
                 replacement.stagingEtcd().check(),
                 slowChecks == null
                         ? replacement.inspector().read()
                         : latest().host().data(),
-                localEtcd.spelling());
+                services.localEtcd().spelling());
         try {
             ClusterView cluster = observeCluster(request, endpoint, host);
             latest = evaluate(stage, endpoint, host, cluster);
@@ -129,7 +123,10 @@ final class JoinGateCheck {
         Optional<Member> replaced = JoinGates.findReplaced(cluster, replace, host.configuredMember());
         ConfiguredMember local = host.configuredMember();
         LocalNode node = new LocalNode(
-                cluster.members().orElseThrow().clusterId(), local.fallbackId(), local.name(), localEtcd.host());
+                cluster.members().orElseThrow().clusterId(),
+                local.fallbackId(),
+                local.name(),
+                services.localEtcd().host());
         // Nobody else would remove the record of a dead member or of this host's superseded replacement.
         RecordState record = GateCheck.readRecord(
                 stage,
@@ -206,8 +203,8 @@ final class JoinGateCheck {
         refuseIfServingOtherCluster(currentCluster, endpoint);
         MemberList list;
         try {
-            connections.get(endpoint).linearizableRead(CALL_TIMEOUT);
-            list = connections.get(endpoint).members(CALL_TIMEOUT);
+            services.connections().get(endpoint).linearizableRead(CALL_TIMEOUT);
+            list = services.connections().get(endpoint).members(CALL_TIMEOUT);
         } catch (EtcdException e) {
             throw new UnusableEndpointException(JoinGates.unreachable(host, e.getMessage()));
         }
@@ -216,8 +213,11 @@ final class JoinGateCheck {
                     request.cluster(), list.clusterId().hex());
         }
         if (!expectedClusterId.equals(list.clusterId().hex())) {
-            throw new UnusableEndpointException(
-                    JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId(), localEtcd.spelling()));
+            throw new UnusableEndpointException(JoinGates.wrongCluster(
+                    endpoint,
+                    expectedClusterId,
+                    list.clusterId(),
+                    services.localEtcd().spelling()));
         }
         return host.asJoinTarget(replacement.otherClusters().preview(list));
     }
@@ -241,14 +241,15 @@ final class JoinGateCheck {
                                 currentCluster.otherClusters().stream().map(OtherCluster::members))
                         .flatMap(known -> known.members().stream())
                         .noneMatch(member -> member.clientUrls().contains(endpoint))) {
-            throw new UnusableEndpointException(JoinGates.servingMember(local, list, localEtcd.spelling()));
+            throw new UnusableEndpointException(
+                    JoinGates.servingMember(local, list, services.localEtcd().spelling()));
         }
     }
 
     /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */
     private Optional<String> findPermissionError(URI endpoint) {
         try {
-            connections.get(endpoint).users(CALL_TIMEOUT);
+            services.connections().get(endpoint).users(CALL_TIMEOUT);
             return Optional.empty();
         } catch (EtcdException e) {
             return Optional.of(e.getMessage());

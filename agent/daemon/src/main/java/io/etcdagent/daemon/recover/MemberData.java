@@ -10,7 +10,6 @@ import java.io.UncheckedIOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -109,8 +108,7 @@ public class MemberData {
 
     /** Returns a shell command that deletes the given directories. */
     public static String deleteCommand(List<Path> paths) {
-        return "rm -r -- "
-                + paths.stream().map(path -> ShellWords.quote(path.toString())).collect(Collectors.joining(" "));
+        return "rm -r -- " + ShellWords.join(paths.stream().map(Path::toString).toList());
     }
 
     /** Returns the current size of the data including the staged data, or 0 if it cannot be read. */

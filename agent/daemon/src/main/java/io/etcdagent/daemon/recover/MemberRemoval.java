@@ -1,23 +1,18 @@
 package io.etcdagent.daemon.recover;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
-import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
-import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.RemainingQuorum;
 import io.etcdagent.daemon.cluster.view.RemainingQuorum.Answer;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.member.ClusterObserver;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -26,7 +21,7 @@ import java.util.Optional;
  * Removes a local or remote member from the cluster, whether or not it is running. Every method is idempotent. The
  * caller must hold a disruption record, so that no other member is stopped during the removal.
  */
-public final class MemberRemoval {
+public record MemberRemoval(OperationServices services) {
 
     /** A reminder that is included in the result of every operation that adds or removes a client URL. */
     public static final String CLIENT_ENDPOINTS_REMINDER =
@@ -41,20 +36,6 @@ public final class MemberRemoval {
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration POLL_INTERVAL = Duration.ofMillis(250);
 
-    private final ClusterObserver observer;
-    private final EtcdConnections connections;
-    private final EtcdFailover etcd;
-    private final DisruptionRecord disruptionRecord;
-    private final Keys keys;
-
-    public MemberRemoval(OperationServices services) {
-        this.observer = services.observer();
-        this.connections = services.connections();
-        this.etcd = services.etcd();
-        this.disruptionRecord = services.coordination().record();
-        this.keys = services.keys();
-    }
-
     /**
      * Removes the member, after transferring its leadership if necessary. Retries for 30 seconds, but makes an attempt
      * only while the remaining voters would have a quorum.
@@ -65,7 +46,7 @@ public final class MemberRemoval {
     public ClusterView remove(OperationRun run, MemberId member) throws EtcdException, InterruptedException {
         Deadline deadline = run.time().after(REMOVAL_TIMEOUT);
         while (true) {
-            ClusterView cluster = observer.observeCluster();
+            ClusterView cluster = services.observer().observeCluster();
             if (cluster.confirmsAbsenceOf(member)) {
                 return cluster;
             }
@@ -90,13 +71,13 @@ public final class MemberRemoval {
         Optional<MemberObservation> successor =
                 RemainingQuorum.of(cluster).without(member).bestLeader();
         if (leader.isPresent() && successor.isPresent()) {
-            connections
+            services.connections()
                     .get(leader.get().endpoint().orElseThrow())
                     .moveLeader(successor.get().member().id(), CALL_TIMEOUT);
             run.reportProgress(
                     "leadership transferred to " + successor.get().member().label());
         }
-        etcd.call(CALL_TIMEOUT, (connection, timeout) -> connection.removeMember(member, timeout));
+        services.etcd().call(CALL_TIMEOUT, (connection, timeout) -> connection.removeMember(member, timeout));
     }
 
     private static boolean hasQuorumWithout(ClusterView cluster, MemberId member) {
@@ -113,15 +94,24 @@ public final class MemberRemoval {
      * the rollout.
      */
     public void cleanUp(MemberId removedMember) throws CoordinationException {
-        Optional<StoredDisruption> stored = disruptionRecord.read();
-        if (stored.isPresent() && stored.get().disruption().memberId().equals(removedMember.hex())) {
-            disruptionRecord.clear(stored.get().token());
+        Optional<StoredDisruption> stored = findRecord(removedMember);
+        if (stored.isPresent()) {
+            services.coordination().record().clear(stored.get().token());
         }
-        Transaction deletion =
-                Transaction.begin().delete(keys.agent(removedMember)).delete(keys.diskSpace(removedMember));
+        Transaction deletion = Transaction.begin()
+                .delete(services.keys().agent(removedMember))
+                .delete(services.keys().diskSpace(removedMember));
         CoordinationException.wrap(
                 "Cannot delete the agent state of member " + removedMember.hex(),
-                () -> etcd.commit(deletion, CALL_TIMEOUT));
+                () -> services.etcd().commit(deletion, CALL_TIMEOUT));
+    }
+
+    /** Returns the disruption record if it is that of the member. */
+    public Optional<StoredDisruption> findRecord(MemberId member) throws CoordinationException {
+        return services.coordination()
+                .record()
+                .read()
+                .filter(stored -> stored.disruption().memberId().equals(member.hex()));
     }
 
     /** Describes the consequences of a removal. The view may be from before or after the removal. */

@@ -21,28 +21,17 @@ import java.util.Set;
 import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
-/** Tests the connections between this host and its future peers, using etcd's peer addresses and certificates. */
-public final class PeerCheck {
+/**
+ * Tests the connections between this host and its future peers, using etcd's peer addresses and certificates.
+ *
+ * @param settings reads the settings of the running etcd or else of its next start; empty if they are unavailable
+ */
+public record PeerCheck(Supplier<Optional<LocalMember>> settings, Network network, Time time) {
 
     /** How long to wait for the peers to connect. They dial a new learner every 100 ms, but a dial can hang for 5 s. */
     private static final Duration INBOUND_TIMEOUT = Duration.ofSeconds(12);
 
     private static final URI DEFAULT_LISTEN_URL = URI.create("http://localhost:2380");
-
-    private final Supplier<Optional<LocalMember>> settings;
-    private final Network network;
-    private final Time time;
-
-    /**
-     * Creates an instance without performing any I/O.
-     *
-     * @param settings reads the settings of the running etcd or else of its next start; empty if they are unavailable
-     */
-    public PeerCheck(Supplier<Optional<LocalMember>> settings, Network network, Time time) {
-        this.settings = settings;
-        this.network = network;
-        this.time = time;
-    }
 
     /**
      * Runs the checks that are possible before this host becomes a member: etcd can bind its peer address, and each

@@ -295,7 +295,8 @@ public final class RecoverGates {
                     context.spelling()
                             .here("To stop it and apply the change to the agent", Control.STOP, ControlAgent.RESTART));
         }
-        return etcdBinary(context.joinSupport(), manualSteps(context));
+        return etcdBinary(
+                context.joinSupport(), manualSteps(context.configuredMember(), context.entry(), context.spelling()));
     }
 
     /** Checks whether the agent can run etcd, for an operation that has no manual alternative. */
@@ -334,10 +335,6 @@ public final class RecoverGates {
         return fail(
                 "etcd's name, peer URLs or data directories have changed since the agent started.",
                 NextStep.here("To apply the change to the agent", ControlAgent.RESTART));
-    }
-
-    private static NextStep[] manualSteps(RecoverContext context) {
-        return manualSteps(context.configuredMember(), context.entry(), context.spelling());
     }
 
     /**

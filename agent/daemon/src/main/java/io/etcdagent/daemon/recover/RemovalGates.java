@@ -237,11 +237,6 @@ public final class RemovalGates {
                 : StopGates.noOtherDisruption(record);
     }
 
-    /** Checks whether the agent can control the unit. */
-    public static GateView checkUnit(HealthObservation observation, Spelling spelling) {
-        return StopGates.unitState(observation, spelling).toView(GateId.UNIT_STATE);
-    }
-
     /**
      * Checks whether the local unit runs the leaving member. Otherwise a misconfigured agent would remove one member
      * and stop another, and a clone would remove its original.

@@ -36,8 +36,10 @@ import java.util.concurrent.TimeUnit;
  * <p>The process is a child of the agent, and systemd kills it with the agent. The process receives only the settings
  * that it needs to replicate from its peers. It serves no clients, because its only client listener is a socket in the
  * staging directory. A restore uses it too, to prove that etcd can run the staged data.
+ *
+ * @param member the settings that the agent has loaded, or empty if they are unavailable
  */
-public final class StagingEtcd {
+public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, ProcessLauncher launcher) {
 
     private static final Duration KILL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration VERSION_TIMEOUT = Duration.ofSeconds(10);
@@ -81,21 +83,6 @@ public final class StagingEtcd {
     /** Maps config file keys to flag names for the settings whose names differ. */
     private static final Map<String, String> CONFIG_FILE_FLAGS =
             Map.of("peer-allowed-cn", "peer-cert-allowed-cn", "peer-allowed-hostname", "peer-cert-allowed-hostname");
-
-    private final NextStartReader reader;
-    private final Optional<LocalMember> member;
-    private final ProcessLauncher launcher;
-
-    /**
-     * Creates an instance without performing any I/O.
-     *
-     * @param member the settings that the agent has loaded, or empty if they are unavailable
-     */
-    public StagingEtcd(NextStartReader reader, Optional<LocalMember> member, ProcessLauncher launcher) {
-        this.reader = reader;
-        this.member = member;
-        this.launcher = launcher;
-    }
 
     /** Checks whether the agent can run the unit's etcd with the unit's peer settings. Changes nothing. */
     public JoinSupport check() {

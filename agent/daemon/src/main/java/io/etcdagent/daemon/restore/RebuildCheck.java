@@ -5,17 +5,14 @@ import io.etcdagent.daemon.cluster.assessment.DataSource;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.assessment.StoredMembers;
-import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.HighWaterMark;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.KeyPage;
-import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -24,9 +21,6 @@ import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.member.ClusterObserver;
-import io.etcdagent.daemon.operation.member.LocalEtcd;
-import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.recover.StagingEtcd;
 import io.etcdagent.daemon.restore.RebuildGates.Lag;
 import io.etcdagent.daemon.restore.RebuildGates.LocalState;
@@ -51,7 +45,6 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -96,27 +89,15 @@ public final class RebuildCheck {
         }
     }
 
-    private final LocalEtcd localEtcd;
-    private final ClusterObserver observer;
-    private final EtcdConnections connections;
-    private final RestoredData restoredData;
-    private final OtherClusterDetector otherClusters;
-    private final Function<ClusterId, HighWaterMark> highWaterLookup;
-    private final String probeKey;
+    private final OperationServices services;
     private final RestoreServices restore;
-    private final OperationStore store;
+    private final RestoredData restoredData;
     private Optional<DataSource> stagedBackup = Optional.empty();
 
     RebuildCheck(OperationServices services, RestoreServices restore) {
-        this.localEtcd = services.localEtcd();
-        this.observer = services.observer();
-        this.connections = services.connections();
-        this.restoredData = restore.restoredData();
-        this.otherClusters = restore.replacement().otherClusters();
-        this.highWaterLookup = restore.replacement().rollbacks()::highWaterMark;
-        this.probeKey = services.keys().spaceCheck();
+        this.services = services;
         this.restore = restore;
-        this.store = services.coordination().store();
+        this.restoredData = restore.restoredData();
     }
 
     /**
@@ -125,11 +106,12 @@ public final class RebuildCheck {
      * @param preStopState empty until the rebuild has stopped etcd
      */
     RebuildEvidence collect(Optional<String> backup, Optional<PreStopState> preStopState, Optional<String> corruption) {
-        HealthObservation observation = observer.observe();
+        HealthObservation observation = services.observer().observe();
         ClusterView cluster = observation.cluster();
-        Map<URI, MemberList> conflictingClusters = otherClusters.findCompetingClusters();
+        Map<URI, MemberList> conflictingClusters =
+                restore.replacement().otherClusters().findCompetingClusters();
         HighWaterMark highWaterMark = cluster.members()
-                .map(list -> highWaterLookup.apply(list.clusterId()))
+                .map(list -> restore.replacement().rollbacks().highWaterMark(list.clusterId()))
                 .orElse(HighWaterMark.NONE);
 
         PreStopState localState = preStopState.orElseGet(() -> capturePreStopState(observation));
@@ -179,7 +161,7 @@ public final class RebuildCheck {
                         new Lag(sameCluster ? OptionalLong.of(sourceIndex) : OptionalLong.empty(), clusterIndex),
                         walState,
                         corruption,
-                        localEtcd.spelling()),
+                        services.localEtcd().spelling()),
                 localState,
                 Stream.concat(
                                 cluster.members().stream().flatMap(list -> list.members().stream()),
@@ -248,7 +230,7 @@ public final class RebuildCheck {
                 latest.map(RebuildSource::revision).orElse(0L),
                 context.source().error().isEmpty() && restoredData.canBumpRevision(),
                 restore.replacement().participant().awaitedRebuild().orElse(null),
-                store.mayHaveCommittedRebuild(),
+                services.coordination().store().mayHaveCommittedRebuild(),
                 context.source().digest().orElse(null),
                 record.map(RebuildRecord::backupDigest).orElse(null));
         return new SourceView(
@@ -300,7 +282,8 @@ public final class RebuildCheck {
     private List<Peer> peers(ClusterView cluster, Map<URI, String> configuredPeers, DataSource localData) {
         List<Member> listed = cluster.members().map(MemberList::members).orElse(List.of());
         Map<URI, String> unlisted = new TreeMap<>(listed.isEmpty() ? configuredPeers : Map.of());
-        StoredMembers.findUnlisted(localData.members(), listed, localEtcd.configuredMember())
+        StoredMembers.findUnlisted(
+                        localData.members(), listed, services.localEtcd().configuredMember())
                 .forEach(stored -> unlisted.putIfAbsent(stored.peerUrls().get(0), stored.hostName()));
         return Stream.concat(
                         listedPeers(cluster),
@@ -324,7 +307,7 @@ public final class RebuildCheck {
     }
 
     private Peer probe(String name, URI peerUrl) {
-        Liveness liveness = switch (connections.probePort(peerUrl, PORT_TIMEOUT)) {
+        Liveness liveness = switch (services.connections().probePort(peerUrl, PORT_TIMEOUT)) {
             case OPEN -> Liveness.ALIVE;
             case REFUSED -> Liveness.DEAD;
             case UNKNOWN -> Liveness.UNKNOWN;
@@ -338,9 +321,9 @@ public final class RebuildCheck {
         if (member.status().isEmpty()) {
             return 0;
         }
-        byte[] key = probeKey.getBytes(StandardCharsets.UTF_8);
+        byte[] key = services.keys().spaceCheck().getBytes(StandardCharsets.UTF_8);
         try {
-            return connections
+            return services.connections()
                     .get(member.endpoint().orElseThrow())
                     .readPage(
                             new PageRequest(key, new byte[0], 1, 0, true, true),

@@ -174,7 +174,7 @@ public final class RebuildOperation extends ResumableOperation {
         run.enterPhase(Phase.CHECK, "running the safety checks");
         checkBackup();
         RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
-        refuseIfGateFails(evidence);
+        refuseIfAnyFails(checkGates(evidence));
         try {
             Optional<ClusterId> stagedCluster = Optional.empty();
             if (backup.isPresent()) {
@@ -236,7 +236,7 @@ public final class RebuildOperation extends ResumableOperation {
             checkBackup();
         }
         RebuildEvidence evidence = collectEvidence(backup, Optional.empty());
-        refuseIfGateFails(evidence);
+        refuseIfAnyFails(checkGates(evidence));
         RebuildParameters parameters = new RebuildParameters(
                 backup.orElse(null),
                 evidence.context().lostEntries(),
@@ -245,8 +245,7 @@ public final class RebuildOperation extends ResumableOperation {
         try {
             if (backup.isPresent() && !prepared) {
                 // Restore first, so that etcd is not stopped if the backup is unusable. The restore can be slow, so
-                // check
-                // afterward whether the quorum has returned.
+                // check afterward whether the quorum has returned.
                 stageBackup(evidence);
                 if (isServing(evidence)) {
                     requireFit();
@@ -362,7 +361,7 @@ public final class RebuildOperation extends ResumableOperation {
     private RebuildEvidence requireGates(RebuildParameters parameters, Optional<PreStopState> preStopState)
             throws OperationAbortedException, InterruptedException {
         RebuildEvidence evidence = collectEvidence(Optional.ofNullable(parameters.backup()), preStopState);
-        refuseIfGateFails(evidence);
+        refuseIfAnyFails(checkGates(evidence));
         // The only member serves until its stop, and the consent covers all its writes since the backup.
         if (evidence.context().lostEntries() > parameters.lostEntries()
                 && !evidence.context().restoresSoleMember()) {
@@ -374,10 +373,6 @@ public final class RebuildOperation extends ResumableOperation {
                             run.request().withAcceptLoss(null))));
         }
         return evidence;
-    }
-
-    private void refuseIfGateFails(RebuildEvidence evidence) throws OperationAbortedException {
-        refuseIfAnyFails(checkGates(evidence));
     }
 
     private static void refuseIfAnyFails(List<GateView> gates) throws OperationAbortedException {
@@ -423,10 +418,12 @@ public final class RebuildOperation extends ResumableOperation {
             if (restoredData.readManifest().isEmpty()) {
                 return failWithoutData();
             }
-            restoredData.blockStart(oldDataSuffix(), "Rebuild " + run.id() + " is replacing the data.");
+            // This is the point of no return.
+            restoredData.data().blockStart(oldDataSuffix(), "Rebuild " + run.id() + " is replacing the data.");
             // A reboot may have started etcd on the new data before the checkpoint was written.
             lifecycle.stopEtcd();
-            restoredData.install(oldDataSuffix());
+            // This also completes an installation that a crash has interrupted.
+            restoredData.data().installStaged(oldDataSuffix());
             // Arm the timer first, because writing the checkpoint may hang or fail on a faulty disk.
             run.timerRenewal().arm();
             run.advanceDurably(Phase.START, "starting etcd as the only member of a new cluster");
@@ -485,6 +482,7 @@ public final class RebuildOperation extends ResumableOperation {
         List<String> details = new ArrayList<>();
         manifest.map(RebuildOperation::describeRevision).ifPresent(details::add);
         restoredData
+                .data()
                 .findMovedAside(oldDataSuffix())
                 .forEach(path -> details.add("The old data was preserved: " + path));
 

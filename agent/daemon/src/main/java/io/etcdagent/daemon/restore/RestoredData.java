@@ -635,24 +635,6 @@ public final class RestoredData {
 
     // ---- installing ----
 
-    /**
-     * Prevents etcd from starting until {@link #install} has finished. This is the point of no return of a rebuild.
-     *
-     * @param suffix identifies the rebuild, as in {@link #install}
-     */
-    void blockStart(String suffix, String reason) throws IOException {
-        data().blockStart(suffix, reason);
-    }
-
-    /**
-     * Replaces the member's data with the staged data, or completes a replacement that a crash interrupted.
-     *
-     * @param suffix the suffix for the directories with the old data
-     */
-    void install(String suffix) throws IOException {
-        data().installStaged(suffix);
-    }
-
     /** Returns whether the rebuild has passed its point of no return. */
     boolean isInstalling(String suffix) throws IOException {
         return data().isStartBlockedBy(suffix) || data().isOldDataMoved();
@@ -680,10 +662,5 @@ public final class RestoredData {
             log.warn("Cannot identify the data of the new cluster: {}", e.toString());
             return false;
         }
-    }
-
-    /** Returns the directories with the old data, or an empty list if the member had none. */
-    List<Path> findMovedAside(String suffix) throws IOException {
-        return data().findMovedAside(suffix);
     }
 }

@@ -65,15 +65,15 @@ class RestoredDataTest {
                 new RebuildParameters(null, 7, false), new PreStopState(true, 1, 2), List.of(), 3, 4, 5, "c1");
         restoredData().writeManifest(manifest);
         assertEquals(Optional.of(manifest), restoredData().readManifest());
-        restoredData().blockStart("another-operation", "A test.");
+        restoredData().data().blockStart("another-operation", "A test.");
         assertFalse(restoredData().isInstalling(SUFFIX));
 
-        restoredData().blockStart(SUFFIX, "A test.");
+        restoredData().data().blockStart(SUFFIX, "A test.");
         assertTrue(restoredData().isInstalling(SUFFIX));
 
-        restoredData().install(SUFFIX);
+        restoredData().data().installStaged(SUFFIX);
         assertTrue(restoredData().isInstalling(SUFFIX));
-        assertEquals(List.of(), restoredData().findMovedAside(SUFFIX));
+        assertEquals(List.of(), restoredData().data().findMovedAside(SUFFIX));
 
         restoredData().deleteStaged();
         assertFalse(restoredData().isInstalling(SUFFIX), "deleted data must not be reported as installed");

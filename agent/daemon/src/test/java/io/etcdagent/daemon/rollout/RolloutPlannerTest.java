@@ -13,6 +13,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutRequestBuilder;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.util.List;
 import java.util.Set;
@@ -27,7 +28,8 @@ final class RolloutPlannerTest {
     private final ClusterFixture cluster = ClusterFixture.of(3).learner(4);
 
     private List<RolloutMemberView> plan(@Nullable List<String> members) throws RequestRefusedException {
-        RolloutRequest request = RolloutRequest.defaults().withMembers(members).withDryRun(true);
+        RolloutRequest request =
+                RolloutRequestBuilder.builder().build().withMembers(members).withDryRun(true);
 
         return RolloutPlanner.planMembers(
                 request, cluster.cluster(), List.of(ClusterFixture.member(4, "m4", true)), RolloutFixture.NOW);

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutRequestBuilder;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -90,7 +91,8 @@ final class RolloutPlanningIT {
     }
 
     private static RolloutRequest request(boolean dryRun) {
-        return RolloutRequest.defaults()
+        return RolloutRequestBuilder.builder()
+                .build()
                 .withReason("a test")
                 .withSettleSeconds(0.2)
                 .withDryRun(dryRun);

@@ -30,6 +30,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
@@ -314,22 +315,16 @@ public final class MvccStore {
             long slackBytes,
             List<PrefixSizes.Size> prefixes) {}
 
-    /** Observes a long read. It may throw an unchecked exception to abort the read. */
-    @FunctionalInterface
-    public interface Progress {
-
-        /** Called for each entry with the bytes so far. They exceed the file's size if it takes several passes. */
-        void onRead(long bytes);
-    }
-
     /**
      * Measures what takes the space, with at most 10 MiB of memory for any number and size of keys.
      *
      * @param requestedRevision the revision, or empty for the latest
      * @param depth see {@link PrefixSizes#PrefixSizes(byte[], OptionalInt)}
+     * @param progress is called for each entry with the bytes so far, which exceed the file's size if it takes several
+     *     passes. It may throw an unchecked exception to abort the read
      * @throws IOException if the revision is compacted or in the future
      */
-    public Usage usage(OptionalLong requestedRevision, byte[] prefix, OptionalInt depth, Progress progress)
+    public Usage usage(OptionalLong requestedRevision, byte[] prefix, OptionalInt depth, LongConsumer progress)
             throws IOException, CorruptionException {
         long revision = resolveRevision(requestedRevision);
         AtomicLong slackBytes = new AtomicLong();

@@ -94,8 +94,6 @@ final class Page {
 
     private static String describeType(int flags) {
         return switch (flags) {
-            case BRANCH -> "branch";
-            case LEAF -> "leaf";
             case META -> "meta";
             case FREELIST -> "freelist";
             default -> "0x" + Integer.toHexString(flags);

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.util.ArrayDeque;
 import java.util.Deque;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 
 /**
  * Tells the current entries of a database from its old revisions, without keeping all keys in memory.
@@ -44,7 +45,7 @@ final class UsageCounter {
 
     private final Entries entries;
     private final long compactedRevision;
-    private final MvccStore.Progress progress;
+    private final LongConsumer progress;
     private final int maxSlots;
     private long readBytes;
 
@@ -53,11 +54,11 @@ final class UsageCounter {
      *
      * @param compactedRevision the revision of the last finished compaction, up to which no key has two entries
      */
-    UsageCounter(Entries entries, long compactedRevision, MvccStore.Progress progress) {
+    UsageCounter(Entries entries, long compactedRevision, LongConsumer progress) {
         this(entries, compactedRevision, progress, MAX_SLOTS);
     }
 
-    UsageCounter(Entries entries, long compactedRevision, MvccStore.Progress progress, int maxSlots) {
+    UsageCounter(Entries entries, long compactedRevision, LongConsumer progress, int maxSlots) {
         this.entries = entries;
         this.compactedRevision = compactedRevision;
         this.progress = progress;
@@ -113,7 +114,7 @@ final class UsageCounter {
 
         void visit(Entry entry) {
             readBytes += entry.storedBytes();
-            progress.onRead(readBytes);
+            progress.accept(readBytes);
             visitedEntries++;
             long hash = hash(entry.key());
             if (!share.contains(hash)) {

@@ -1,6 +1,7 @@
 package io.etcdagent.datadir.wal;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.datadir.Corruption;
 import java.util.Locale;
 
 /** A corruption in the WAL, and how etcd handles it at startup. */
@@ -51,7 +52,6 @@ public record WalCorruption(Kind kind, String file, long offset, String problem,
 
     @Override
     public String toString() {
-        // Errors that concern the whole file have offset 0.
-        return file + (offset == 0 ? "" : ", offset " + offset) + ": " + problem;
+        return new Corruption(file, offset, problem).toString();
     }
 }

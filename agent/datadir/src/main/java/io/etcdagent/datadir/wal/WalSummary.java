@@ -1,5 +1,7 @@
 package io.etcdagent.datadir.wal;
 
+import static java.lang.Long.toUnsignedString;
+
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
 import io.avaje.jsonb.Json;
@@ -130,10 +132,6 @@ public record WalSummary(
         return Long.compareUnsigned(a, b) < 0;
     }
 
-    private static String formatUnsigned(long number) {
-        return Long.toUnsignedString(number);
-    }
-
     private static final class Builder {
 
         private final MemberFiles files;
@@ -186,8 +184,8 @@ public record WalSummary(
                 addFatal(
                         Kind.COMMIT_BEYOND_END,
                         reader.position(),
-                        "the commit index is " + formatUnsigned(commit) + ", but the WAL ends at index "
-                                + formatUnsigned(lastIndex));
+                        "the commit index is " + toUnsignedString(commit) + ", but the WAL ends at index "
+                                + toUnsignedString(lastIndex));
             }
             return new WalSummary(
                     files.wal().toString(),
@@ -249,10 +247,10 @@ public record WalSummary(
                         Kind.MISSING_START,
                         new WalPosition(segment, 0),
                         "the WAL starts at index "
-                                + formatUnsigned(isLessUnsigned(segmentIndex, firstIndex) ? firstIndex : segmentIndex)
+                                + toUnsignedString(isLessUnsigned(segmentIndex, firstIndex) ? firstIndex : segmentIndex)
                                 + ", but "
                                 + (start.isPresent()
-                                        ? "the latest usable snapshot is at index " + formatUnsigned(snapshotIndex)
+                                        ? "the latest usable snapshot is at index " + toUnsignedString(snapshotIndex)
                                         : "no snapshot covers the earlier entries"));
             }
         }

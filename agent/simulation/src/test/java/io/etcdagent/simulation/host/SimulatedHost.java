@@ -19,6 +19,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutRequestBuilder;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.simulation.etcd.Bootstrap;
 import io.etcdagent.simulation.etcd.EtcdData;
@@ -677,7 +678,8 @@ public final class SimulatedHost {
     }
 
     public void startRollout(List<SimulatedHost> members, double settleSeconds) {
-        RolloutRequest request = RolloutRequest.defaults()
+        RolloutRequest request = RolloutRequestBuilder.builder()
+                .build()
                 .withSettleSeconds(settleSeconds)
                 .withMembers(members.stream().map(host -> host.name).toList());
         send("start rollout", target -> target.rollouts().submit(request, "op", Optional.empty()));

@@ -98,6 +98,7 @@ class SimulatedCommandsTest extends CtlFixture {
                 false,
                 RetryOption.override(GateId.HOST_LOST),
                 null,
+                null,
                 null);
         startRefusingAgent(gate);
         String line = "etcd-agentctl remove 1f --yes";

@@ -9,6 +9,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutRequestBuilder;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.simulation.filesystem.Content;
 import io.etcdagent.simulation.host.SimulatedDisk;
@@ -53,7 +54,7 @@ class PendingRestartSimulationTest {
 
     private static void rollOut(RepairFixture fixture, Runnable fault) throws Exception {
         SimulatedHost host = fixture.pick(fixture.hosts);
-        RolloutRequest request = RolloutRequest.defaults().withIfRequired(true);
+        RolloutRequest request = RolloutRequestBuilder.builder().build().withIfRequired(true);
         host.send("start rollout", agent -> agent.rollouts().submit(request, "op", Optional.empty()));
         fixture.awaitIdle(host);
         fault.run();

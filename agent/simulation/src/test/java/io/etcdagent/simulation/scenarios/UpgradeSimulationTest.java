@@ -15,6 +15,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutRequestBuilder;
 import io.etcdagent.simulation.filesystem.Content;
 import io.etcdagent.simulation.host.SimulatedDisk;
 import io.etcdagent.simulation.host.SimulatedHost;
@@ -138,8 +139,10 @@ class UpgradeSimulationTest {
                     .unit()
                     .stopManually();
             cluster.fixture.settle();
-            RolloutRequest request =
-                    RolloutRequest.defaults().withMembers(List.of("host1")).withDryRun(true);
+            RolloutRequest request = RolloutRequestBuilder.builder()
+                    .build()
+                    .withMembers(List.of("host1"))
+                    .withDryRun(true);
 
             List<GateView> failed = Gate.failed(cluster.fixture
                     .pick(cluster.hosts)

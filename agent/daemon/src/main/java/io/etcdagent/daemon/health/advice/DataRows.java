@@ -27,8 +27,7 @@ final class DataRows extends Rows {
     }
 
     Plan resolveCorruption() {
-        return Plan.of(
-                RepairAction.FIX_MANUALLY,
+        return Plan.manualFix(
                 Steps.etcdctl("To compare the members' hashes", state, "endpoint", "hashkv"),
                 Step.at(Place.OPERATOR_CHOOSES, "To stop a member that differs from the majority", Control.STOP)
                         .asSequel(),
@@ -121,8 +120,7 @@ final class DataRows extends Rows {
     Plan keepIntactData() {
         Map<Boolean, List<Member>> byDivergence =
                 target.servingVoters().stream().collect(Collectors.partitioningBy(target::isDiverged));
-        return Plan.of(
-                RepairAction.FIX_MANUALLY,
+        return Plan.manualFix(
                 Step.manual(
                         "The quorum depends on a member whose data differs. Bring back the missing voters with their data"),
                 Step.here("If that data is lost, a rebuild needs an outage. To begin it", Control.STOP)

@@ -36,19 +36,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** The steps that remedy a {@link Finding}. Every command comes from here, never from the reporting agent. */
-public final class FindingSteps {
-
-    private final Finding finding;
-    private final ClusterView cluster;
-    private final Supervisor supervisor;
-    private final Optional<LocalMember> config;
-
-    private FindingSteps(Finding finding, ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
-        this.finding = finding;
-        this.cluster = cluster;
-        this.supervisor = supervisor;
-        this.config = config;
-    }
+public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
 
     /**
      * Returns the steps, most useful first.
@@ -121,18 +109,8 @@ public final class FindingSteps {
             case FAILING_REQUESTS ->
                 List.of(Step.manual("Find the client that logs this error, and correct its requests"));
             case CLOCK_SKEW -> List.of(there("To check the time synchronization", new Shell("timedatectl")));
-            case PACKET_LOSS ->
-                moveLeaderAnd(at(
-                        List.of(finding.member()),
-                        Step.here(
-                                "Repair the link. To measure it",
-                                new Shell("for host in " + peerHosts() + "; do ping -c 20 $host; done"))));
-            case LARGE_PACKETS_LOST ->
-                List.of(at(
-                        List.of(finding.member()),
-                        Step.here(
-                                "Correct the MTU on that path. To test it",
-                                new Shell("for host in " + peerHosts() + "; do ping -c 3 -s 4000 $host; done"))));
+            case PACKET_LOSS -> moveLeaderAnd(pingPeers("Repair the link. To measure it", "-c 20"));
+            case LARGE_PACKETS_LOST -> List.of(pingPeers("Correct the MTU on that path. To test it", "-c 3 -s 4000"));
             case CERTIFICATE_UNUSABLE ->
                 List.of(fixFiles("Install a certificate and its key that etcd's user can read"));
             case CERTIFICATE_EXPIRED ->
@@ -180,11 +158,8 @@ public final class FindingSteps {
                         Control.CPU_LIMIT));
             case OVERLOADED -> List.of(there("To see the expensive requests", new SearchLog("took too long")));
             case SLOW_NETWORK ->
-                moveLeaderAnd(at(
-                        List.of(finding.member()),
-                        Step.here(
-                                "Repair the link, or raise heartbeat-interval and election-timeout. To measure it",
-                                new Shell("for host in " + peerHosts() + "; do ping -c 5 $host; done"))));
+                moveLeaderAnd(pingPeers(
+                        "Repair the link, or raise heartbeat-interval and election-timeout. To measure it", "-c 5"));
             case FLAPPING ->
                 List.of(Step.manual("Check the network link and the load of " + names(List.of(finding.member()))
                         + ". Before etcd 3.5, ETCD_PRE_VOTE=true keeps such a member from forcing elections"));
@@ -291,6 +266,11 @@ public final class FindingSteps {
         // The agent may reach its own member at an address that is not advertised.
         boolean ownEndpoint = finding.isAboutClientPort() && finding.peers().contains(finding.member());
         return hosts.isEmpty() || ownEndpoint || finding.peers().size() > 1 ? "the member's address" : hosts;
+    }
+
+    private Step pingPeers(String purpose, String options) {
+        Shell ping = new Shell("for host in " + peerHosts() + "; do ping " + options + " $host; done");
+        return at(List.of(finding.member()), Step.here(purpose, ping));
     }
 
     private Step fixFiles(String fix) {

@@ -42,12 +42,10 @@ final class FirstStartRows extends Rows {
         if (state.settingsInError().contains(ConfigItem.setting("initial-cluster-token"))) {
             // A running member could still find a quorum, so its data is judged again once it has stopped.
             // The step names no other host, because their members may serve.
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
-                    Step.here(
-                            "Then, if this etcd was first started with other values, stop it and ask again",
-                            Control.STOP,
-                            Show.PROGRESS));
+            return Plan.manualFix(Step.here(
+                    "Then, if this etcd was first started with other values, stop it and ask again",
+                    Control.STOP,
+                    Show.PROGRESS));
         }
         if (hasRemedy(Urgency.BEFORE_RETRY)) {
             return Plan.of(RepairAction.FIX_MANUALLY);
@@ -59,9 +57,7 @@ final class FirstStartRows extends Rows {
                 ? Step.here("Check that the peers run, and their URLs, ports and certificates", Control.SETTINGS)
                 : Step.manual("Start etcd on " + Place.joinNames(hosts(silent)) + ", and allow " + describePorts()
                         + " in the firewalls of all hosts");
-        return state.firstStart() == FirstStart.CONFIRMED
-                ? Plan.of(RepairAction.FIX_MANUALLY, check)
-                : ifClusterIsNew(check);
+        return state.firstStart() == FirstStart.CONFIRMED ? Plan.manualFix(check) : ifClusterIsNew(check);
     }
 
     /**
@@ -75,11 +71,8 @@ final class FirstStartRows extends Rows {
                         .config()
                         .filter(config -> config.initialPeers().isEmpty())
                         .isPresent()) {
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
-                    Step.here(
-                            "List all members in ETCD_INITIAL_CLUSTER, or etcd creates a second cluster",
-                            Control.SETTINGS));
+            return Plan.manualFix(Step.here(
+                    "List all members in ETCD_INITIAL_CLUSTER, or etcd creates a second cluster", Control.SETTINGS));
         }
         if (confirmed && state.data() == Data.USABLE) {
             return Plan.of(RepairAction.START, startUnit("To start etcd"));
@@ -92,10 +85,7 @@ final class FirstStartRows extends Rows {
      * may have been restored from a snapshot, whose keys they would never send to a member that bootstraps.
      */
     private static Plan ifClusterIsNew(Step step) {
-        return Plan.of(
-                RepairAction.FIX_MANUALLY,
-                step.afterClause("Only if the cluster is new").optional(),
-                IF_NOT_NEW);
+        return Plan.manualFix(step.afterClause("Only if the cluster is new").optional(), IF_NOT_NEW);
     }
 
     /**

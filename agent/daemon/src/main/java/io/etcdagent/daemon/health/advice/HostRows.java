@@ -182,6 +182,6 @@ final class HostRows extends Rows {
     }
 
     Plan checkUnit() {
-        return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To check the unit", Control.STATUS));
+        return Plan.manualFix(Step.here("To check the unit", Control.STATUS));
     }
 }

@@ -111,8 +111,7 @@ final class OtherClusterRows extends Rows {
     Plan acceptRestore() {
         if (state.cluster().replacementCluster().orElseThrow().alarms().stream().anyMatch(Alarm::isNoSpace)) {
             // A snapshot includes the alarms, and the agent clears them only in its own cluster.
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
+            return Plan.manualFix(
                     Steps.etcdctl("Raise the quota, or compact and defragment. Then", state, "alarm", "disarm"));
         }
         return Plan.of(

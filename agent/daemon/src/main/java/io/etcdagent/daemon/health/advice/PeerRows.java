@@ -50,8 +50,7 @@ final class PeerRows extends Rows {
     Plan resolveJoiningMember() {
         Member member = joiningMember().orElseThrow();
         if (target.isServing(member)) {
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
+            return Plan.manualFix(
                     Steps.etcdctl(
                             "To promote " + member.label(),
                             state,
@@ -149,11 +148,9 @@ final class PeerRows extends Rows {
     }
 
     private static Plan checkClientAccess() {
-        return Plan.of(
-                RepairAction.FIX_MANUALLY,
-                Step.here(
-                        "Other members work, but this agent cannot query them. Check their client URLs, their client ports and their certificates. To see what it uses",
-                        ControlAgent.CHECK_CONFIG));
+        return Plan.manualFix(Step.here(
+                "Other members work, but this agent cannot query them. Check their client URLs, their client ports and their certificates. To see what it uses",
+                ControlAgent.CHECK_CONFIG));
     }
 
     /**

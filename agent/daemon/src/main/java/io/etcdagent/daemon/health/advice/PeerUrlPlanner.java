@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.cluster.assessment.PeerSettings;
 import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.steps.Steps;
-import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
@@ -31,20 +30,15 @@ import java.util.stream.Stream;
  * <p>From the update to the start, no peer can connect to the member. So the update is advised only if the restart can
  * follow.
  */
-final class PeerUrlPlanner {
+final class PeerUrlPlanner extends Rows {
 
     private static final String UPDATE = "Make sure that the configured peer URL is right. To update the member list";
 
-    private final Assessment state;
-    private final GatePreview gates;
-    private final ClusterView target;
     private final Member member;
     private final Optional<PeerSettings> settings;
 
     private PeerUrlPlanner(Assessment state, GatePreview gates, Member member) {
-        this.state = state;
-        this.gates = gates;
-        this.target = state.target();
+        super(state, gates);
         this.member = member;
         this.settings = state.host().peerSettings();
     }
@@ -71,7 +65,7 @@ final class PeerUrlPlanner {
                 "The member's listed peer URL accepts connections. If this host is a clone, stop its etcd",
                 Control.STOP);
         Step update = move.steps().get(move.steps().size() - 1);
-        return fix(stop)
+        return Plan.manualFix(stop)
                 .or(update.withPurpose("If no other host runs this member, apply its new peer URL")
                         .optional());
     }
@@ -89,7 +83,8 @@ final class PeerUrlPlanner {
             return state.peerUrlChange()
                     .filter(outdated -> needsRestart())
                     .flatMap(outdated -> restartActions())
-                    .map(restart -> fix(new Step(Place.HERE, "To let etcd use its new peer URL", restart, null)));
+                    .map(restart ->
+                            Plan.manualFix(new Step(Place.HERE, "To let etcd use its new peer URL", restart, null)));
         }
         if (member.learner()) {
             // Before 3.5.31 and 3.6.12, an update turns a learner into a voter. One that serves is promoted first.
@@ -113,8 +108,7 @@ final class PeerUrlPlanner {
             return Stream.concat(updateMemberList(state, change).actions().stream(), restart.stream())
                     .toList();
         }
-        List<URI> otherEndpoints = state.otherMembers().stream()
-                .filter(other -> !other.learner())
+        List<URI> otherEndpoints = otherVoters().stream()
                 .flatMap(other -> target.observation(other.id()).stream())
                 .flatMap(other -> other.endpoint().stream())
                 .toList();
@@ -137,10 +131,6 @@ final class PeerUrlPlanner {
     private static Etcdctl update(PeerUrlChange change, Etcdctl etcdctl) {
         return etcdctl.with(
                 "member", "update", change.member().id().hex(), "--peer-urls=" + change.joinConfiguredUrls());
-    }
-
-    private boolean isServing() {
-        return state.process() == ProcessState.SERVING;
     }
 
     /** Finds a change between the member list and etcd's next start. A running etcd may still have the old URLs. */
@@ -183,21 +173,18 @@ final class PeerUrlPlanner {
 
     private Plan ifListening(Step step) {
         return settings.map(PeerSettings::listening).orElse(true)
-                ? fix(step)
-                : fix(Step.manual("etcd would not listen on its configured peer URL. Correct listen-peer-urls or"
-                                + " initial-advertise-peer-urls"))
+                ? Plan.manualFix(step)
+                : Plan.manualFix(Step.manual(
+                                "etcd would not listen on its configured peer URL. Correct listen-peer-urls or"
+                                        + " initial-advertise-peer-urls"))
                         .or(step.withPurpose("If NAT or a proxy forwards that address, apply it")
                                 .optional());
     }
 
     private Plan rejoin() {
-        return fix(Step.here(
+        return Plan.manualFix(Step.here(
                 "If the configured peer URL is right, add this learner again",
                 Control.STOP,
                 Steps.joinInPlaceOf(member, target)));
-    }
-
-    private static Plan fix(Step step) {
-        return Plan.of(RepairAction.FIX_MANUALLY, step);
     }
 }

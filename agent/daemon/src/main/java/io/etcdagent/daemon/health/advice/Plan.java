@@ -34,6 +34,11 @@ public record Plan(
         return new Plan(action, steps, List.of(), Optional.empty(), /* suspectsChange= */ false);
     }
 
+    /** Returns a repair by hand. */
+    static Plan manualFix(Step... steps) {
+        return of(RepairAction.FIX_MANUALLY, steps);
+    }
+
     Plan unlessRefusedBy(List<GateView> gates) {
         return new Plan(action, steps, gates, obstacle, suspectsChange);
     }

@@ -40,8 +40,7 @@ final class QuorumRows extends Rows {
     Plan findCluster() {
         Plan plan = target.missingInitialPeers().isEmpty()
                 ? Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional())
-                : Plan.of(
-                        RepairAction.FIX_MANUALLY,
+                : Plan.manualFix(
                         bringBack(target.missingInitialPeers()),
                         Steps.join(List.of()).optional());
         if (state.host().rebuildSource().isPresent()) {
@@ -107,7 +106,7 @@ final class QuorumRows extends Rows {
         if (!isStalled()) {
             return readLog();
         }
-        return Plan.of(RepairAction.FIX_MANUALLY, Step.here("To see what etcd is waiting for", Control.LOG))
+        return Plan.manualFix(Step.here("To see what etcd is waiting for", Control.LOG))
                 .or(rebuild("Rebuild only if it waits for a member that is permanently lost"));
     }
 
@@ -126,11 +125,9 @@ final class QuorumRows extends Rows {
      */
     private Plan reconnect(List<Member> silent) {
         if (silent.size() == 1 && hasUnusablePeerUrl(silent.get(0))) {
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
-                    Step.manual("The quorum needs the added member, whose peer URL "
-                            + silent.get(0).peerUrls().get(0)
-                            + " leads to this host. If that is intended, start its etcd"));
+            return Plan.manualFix(Step.manual("The quorum needs the added member, whose peer URL "
+                    + silent.get(0).peerUrls().get(0)
+                    + " leads to this host. If that is intended, start its etcd"));
         }
         Optional<Finding> cause = target.quorumLossCause();
         if (cause.isPresent()) {
@@ -146,7 +143,7 @@ final class QuorumRows extends Rows {
                 ? Step.here("The other members run, but the cause was not found. To read etcd's log", Control.LOG)
                 : bringBack(hosts(missing));
         return silent.isEmpty()
-                ? Plan.of(RepairAction.FIX_MANUALLY, first)
+                ? Plan.manualFix(first)
                 : Plan.of(
                         RepairAction.DIAGNOSE,
                         first,

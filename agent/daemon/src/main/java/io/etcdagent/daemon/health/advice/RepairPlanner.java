@@ -120,7 +120,7 @@ public final class RepairPlanner {
     /** The gates that refused the last plan that was passed over. */
     private List<GateView> refusals = List.of();
 
-    private RepairPlanner(Assessment state, GatePreview gates) {
+    RepairPlanner(Assessment state, GatePreview gates) {
         this.state = state;
 
         this.target = state.target();
@@ -159,11 +159,7 @@ public final class RepairPlanner {
                 : plan;
     }
 
-    static Selection select(Assessment state, GatePreview gates) {
-        return new RepairPlanner(state, gates).select();
-    }
-
-    private Selection select() {
+    Selection select() {
         for (Row row : Row.values()) {
             if (row.condition.test(this)) {
                 Plan plan = row.plan.apply(this);

@@ -28,13 +28,11 @@ final class ReplacementRows extends Rows {
             return stopServingMember();
         }
         if (state.membership() == Membership.AMBIGUOUS) {
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
-                    state.peerUrlChange()
-                            .map(change -> PeerUrlPlanner.updateMemberList(state, change))
-                            .orElseGet(() -> Step.here(
-                                    "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match the member list",
-                                    Show.MEMBERS)));
+            return Plan.manualFix(state.peerUrlChange()
+                    .map(change -> PeerUrlPlanner.updateMemberList(state, change))
+                    .orElseGet(() -> Step.here(
+                            "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match the member list",
+                            Show.MEMBERS)));
         }
         return chooseReplacement().unlessRefusedBy(needsJoin() ? gates.join() : gates.recover());
     }

@@ -95,8 +95,7 @@ abstract class Rows {
     }
 
     Plan readLog() {
-        return Plan.of(
-                RepairAction.FIX_MANUALLY,
+        return Plan.manualFix(
                 Step.here("The cause was not found. etcd may still be starting. To read its log", Control.LOG));
     }
 

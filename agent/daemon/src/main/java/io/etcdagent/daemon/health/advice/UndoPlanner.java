@@ -160,9 +160,7 @@ final class UndoPlanner {
     private Plan undoOr(Plan otherwise) {
         Optional<Step> apply = applyStep(change.action() == RepairAction.START ? "Now" : "Then");
         if (change.action() == RepairAction.START && apply.isPresent()) {
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
-                    apply.get().afterSentence("The change was undone, but etcd still runs with it."));
+            return Plan.manualFix(apply.get().afterSentence("The change was undone, but etcd still runs with it."));
         }
         // A start that is advised after a manual fix is safe with or without the undoing, so it stays unconditional.
         Optional<Step> start = otherwise.steps().stream()
@@ -257,8 +255,7 @@ final class UndoPlanner {
             Step restore = partial
                     ? Step.manual(purpose + " in " + pod.manifest())
                     : Steps.restoreManifest(pod, state.host().node().host(), state.process() == ProcessState.SERVING);
-            return Plan.of(
-                    RepairAction.FIX_MANUALLY,
+            return Plan.manualFix(
                     isDown() || gates.stop().isEmpty() || canRestartWithoutGates()
                             ? restore
                             : Step.manual(purpose
@@ -267,7 +264,7 @@ final class UndoPlanner {
         Step undo = items.stream().anyMatch(ConfigItem::isOfUnit)
                 ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
                 : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));
-        return Plan.of(RepairAction.FIX_MANUALLY, undo).or(apply.stream().toList());
+        return Plan.manualFix(undo).or(apply.stream().toList());
     }
 
     /** Returns the step with which etcd picks up the former settings, if it needs one. */

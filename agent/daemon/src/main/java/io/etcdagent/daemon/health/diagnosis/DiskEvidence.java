@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.health.diagnosis;
 
+import static java.lang.Long.toUnsignedString;
+
 import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.ClusterMismatch;
@@ -212,11 +214,6 @@ record DiskEvidence(
                                         + " MB free; a new WAL segment needs 64 MB."));
     }
 
-    private static ConditionResult evaluateWal(Evidence evidence, Function<WalSummary, Optional<String>> proof) {
-        return ConditionResult.metIfPresent(
-                evidence.disk().flatMap(DiskEvidence::wal).flatMap(proof));
-    }
-
     static ConditionResult walCorrupt(Evidence evidence) {
         return findWalCorruption(
                 evidence, "corrupt", List.of(Kind.TRUNCATED, Kind.CHECKSUM, Kind.MALFORMED, Kind.CHAIN, Kind.METADATA));
@@ -232,13 +229,12 @@ record DiskEvidence(
 
     /** Met if the WAL has corruption of these kinds that prevents a start. etcd itself repairs a torn last write. */
     private static ConditionResult findWalCorruption(Evidence evidence, String description, List<Kind> kinds) {
-        return evaluateWal(
-                evidence,
-                summary -> summary.corruptions().stream()
-                        .filter(corruption -> corruption.etcdAction() == WalCorruption.EtcdAction.REFUSE
-                                && kinds.contains(corruption.kind()))
-                        .findFirst()
-                        .map(corruption -> "The WAL is " + description + ": " + corruption + "."));
+        return ConditionResult.metIfPresent(evidence.disk().flatMap(DiskEvidence::wal).stream()
+                .flatMap(summary -> summary.corruptions().stream())
+                .filter(corruption ->
+                        corruption.etcdAction() == WalCorruption.EtcdAction.REFUSE && kinds.contains(corruption.kind()))
+                .findFirst()
+                .map(corruption -> "The WAL is " + description + ": " + corruption + "."));
     }
 
     /** Returns the member that owns the WAL, or empty if the WAL belongs to another cluster. */
@@ -298,8 +294,8 @@ record DiskEvidence(
             Mark mark = rollback.expected();
             return evidence.disk()
                     .flatMap(DiskEvidence::wal)
-                    .map(summary -> describeEnd(summary) + ", but had reached index " + formatUnsigned(mark.index())
-                            + " (term " + formatUnsigned(mark.term()) + ") at " + mark.observedAt() + ".");
+                    .map(summary -> describeEnd(summary) + ", but had reached index " + toUnsignedString(mark.index())
+                            + " (term " + toUnsignedString(mark.term()) + ") at " + mark.observedAt() + ".");
         }
         // A health check does not read the WAL, and only the preflight remembers where a wrapper keeps it.
         return evidence.context().preflight().findings().stream()
@@ -355,7 +351,7 @@ record DiskEvidence(
         }
         long commit = commitIndex(summary);
         return summary.identity()
-                .map(owner -> describeEnd(summary) + " with commit index " + formatUnsigned(commit)
+                .map(owner -> describeEnd(summary) + " with commit index " + toUnsignedString(commit)
                         + ". It belongs to member " + new MemberId(owner.memberId()) + " of cluster "
                         + new ClusterId(owner.clusterId()) + "."
                         + compareWithPeers(evidence, commit)
@@ -368,15 +364,15 @@ record DiskEvidence(
                 .filter(peer ->
                         !evidence.isLocal(peer.member()) && peer.status().isPresent())
                 .max(Comparator.comparingLong(DiskEvidence::commitIndex))
-                .map(peer -> peer.member().label() + " has commit index " + formatUnsigned(commitIndex(peer))
+                .map(peer -> peer.member().label() + " has commit index " + toUnsignedString(commitIndex(peer))
                         + (Long.compareUnsigned(commitIndex(peer), localCommit) < 0
                                 ? ", which is lower, so the other members may have been rolled back instead."
                                 : "."));
     }
 
     private static String describeEnd(WalSummary summary) {
-        return "The WAL ends at index " + formatUnsigned(summary.lastReplayedIndex()) + " (term "
-                + formatUnsigned(summary.lastReplayedTerm()) + ")";
+        return "The WAL ends at index " + toUnsignedString(summary.lastReplayedIndex()) + " (term "
+                + toUnsignedString(summary.lastReplayedTerm()) + ")";
     }
 
     private static long commitIndex(WalSummary summary) {
@@ -385,9 +381,5 @@ record DiskEvidence(
 
     private static long commitIndex(MemberObservation observation) {
         return observation.status().map(MemberStatus::raftIndex).orElse(0L);
-    }
-
-    private static String formatUnsigned(long value) {
-        return Long.toUnsignedString(value);
     }
 }

@@ -103,6 +103,7 @@ public final class DiskReader {
                 .mapToLong(match -> Long.parseUnsignedLong(match.group(1), 16))
                 .max();
         LocalData data = LocalData.read(walDirectory);
+        String owner = data.member().map(MemberId::hex).orElse(null);
         return new DiskEvidence(
                 directory,
                 state,
@@ -117,10 +118,10 @@ public final class DiskReader {
                 checkDatabase ? findDatabaseCorruption(databaseFile) : Optional.empty(),
                 data,
                 etcdDown
-                        && data.member()
-                                .filter(owner -> isRemoved(owner, databaseFile))
-                                .isPresent(),
-                etcdDown && hasCorruptAlarm(databaseFile),
+                        && owner != null
+                        && meets(
+                                databaseFile, store -> store.members().removed().contains(owner)),
+                etcdDown && meets(databaseFile, MvccStore::hasCorruptAlarm),
                 snapshotIndex.isEmpty() && DataContents.isBlank(directory, walDirectory),
                 Stream.concat(
                                 Stream.of(
@@ -175,17 +176,10 @@ public final class DiskReader {
         }
     }
 
-    private static boolean isRemoved(MemberId member, Path file) {
+    /** Returns whether a database file meets a condition. An unreadable one meets none. */
+    private static boolean meets(Path file, MvccStore.Query<Boolean> condition) {
         try {
-            return MvccStore.read(file, MvccStore::members).value().removed().contains(member.hex());
-        } catch (IOException | CorruptionException e) {
-            return false;
-        }
-    }
-
-    private static boolean hasCorruptAlarm(Path file) {
-        try {
-            return MvccStore.read(file, MvccStore::hasCorruptAlarm).value();
+            return MvccStore.read(file, condition).value();
         } catch (IOException | CorruptionException e) {
             return false;
         }

@@ -168,8 +168,7 @@ record Evidence(
 
     /** Returns the local member's name and ID, or whichever of them is available. */
     String localLabel() {
-        return localId()
-                .flatMap(cluster()::find)
+        return localMember()
                 .map(cluster()::name)
                 .or(() -> localConfig.map(config -> config.settings().name().value()))
                 .orElse("the local member");
@@ -275,17 +274,14 @@ record Evidence(
     /** Met if a member that may be running has not responded with the expected IDs, as an ID mismatch requires. */
     ConditionResult anyMemberUnidentified() {
         ConditionResult result = anyMember(
-                member -> isDead(member) || cluster().statusByMember().containsKey(member)
+                member -> cluster().liveness(member) == Liveness.DEAD
+                                || cluster().statusByMember().containsKey(member)
                         ? Optional.empty()
                         : cluster().unhealthyReason(member),
                 "All running members have the expected IDs.");
         boolean localUnidentified =
                 localMember().isEmpty() || ExitEvidence.exitLine(this).isPresent();
         return localUnidentified && !result.isMet() ? notServing() : result;
-    }
-
-    private boolean isDead(Member member) {
-        return cluster().liveness(member) == Liveness.DEAD;
     }
 
     /**

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.health.diagnosis;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.LastOperation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
@@ -22,8 +21,18 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
-/** Collects evidence about the local member and diagnoses why it is down or unhealthy. Thread-safe. */
-public final class EvidenceCollector {
+/**
+ * Collects evidence about the local member and diagnoses why it is down or unhealthy. Thread-safe.
+ *
+ * @param localMember returns etcd's current settings
+ * @param lastOperation returns the latest operation of this agent
+ */
+public record EvidenceCollector(
+        NodeIdentity node,
+        EtcdUnit unit,
+        Supplier<Optional<LocalMember>> localMember,
+        Supplier<Optional<LastOperation>> lastOperation,
+        DiskReader diskReader) {
 
     /**
      * The number of log lines to read. A Go crash prints about 200 lines after its cause, and a rejected peer causes
@@ -31,40 +40,7 @@ public final class EvidenceCollector {
      */
     private static final int MAX_LOG_LINES = 2000;
 
-    private final NodeIdentity node;
-    private final EtcdUnit unit;
-    private final Supplier<Optional<LocalMember>> localMember;
-    private final Supplier<Optional<LastOperation>> lastOperation;
-    private final DiskReader diskReader;
-
-    /**
-     * Creates an instance without performing any I/O.
-     *
-     * @param localMember returns etcd's current settings
-     * @param lastOperation returns the latest operation of this agent
-     */
-    public EvidenceCollector(
-            NodeIdentity node,
-            EtcdUnit unit,
-            Supplier<Optional<LocalMember>> localMember,
-            Supplier<Optional<LastOperation>> lastOperation,
-            DiskReader diskReader) {
-        this.node = node;
-        this.unit = unit;
-        this.localMember = localMember;
-        this.lastOperation = lastOperation;
-        this.diskReader = diskReader;
-    }
-
-    /**
-     * Assesses the member. Blocks for a few calls of journalctl and systemctl. If the member is
-     * down, reading the WAL adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
-     */
-    public Assessment assess(HealthObservation observation, Context context) {
-        return FailureMatcher.assess(collect(observation, context), true);
-    }
-
-    /** Returns that assessment with its plan. */
+    /** Returns the assessment of all evidence, with its plan. */
     Recommendation examine(HealthObservation observation, Context context) {
         return FailureMatcher.recommend(collect(observation, context), true);
     }
@@ -86,7 +62,11 @@ public final class EvidenceCollector {
                 false);
     }
 
-    private Evidence collect(HealthObservation observation, Context context) {
+    /**
+     * Collects all evidence. Blocks for a few calls of journalctl and systemctl. If the member is down, reading the WAL
+     * adds up to 25 s. After a crash, checking the database file adds up to another 25 s.
+     */
+    Evidence collect(HealthObservation observation, Context context) {
         List<String> skippedChecks = new ArrayList<>();
         Optional<LocalMember> member = localMember.get();
         if (member.isEmpty()) {

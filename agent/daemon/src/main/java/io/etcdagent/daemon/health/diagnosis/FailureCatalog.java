@@ -317,8 +317,7 @@ final class FailureCatalog {
                     .logPatterns("(?:failed to open database|cannot open database at).*(?:invalid database|version"
                             + " mismatch|checksum error|file size too small)")
                     .logPatterns("unexpected fault address 0x")
-                    .preconditions(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
-                    .provenBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
+                    .definedBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
                     .describe("The database file of {member} is corrupt.")
                     .nextStep(CHECK_DISK)
                     .thenRetry()

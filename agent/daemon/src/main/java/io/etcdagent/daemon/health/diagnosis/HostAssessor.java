@@ -21,36 +21,17 @@ import java.util.List;
 import java.util.Optional;
 import java.util.function.Supplier;
 
-/** Collects what the agent knows about its cluster, and has {@link EvidenceCollector} assess this host against it. */
-public final class HostAssessor implements AssessmentSource {
-
-    private final EvidenceCollector collector;
-    private final ClusterAccess cluster;
-    private final OtherClusterDetector otherClusters;
-    private final DataInspector inspector;
-    private final Preflight preflight;
-    private final Supplier<PreflightReport> latestPreflight;
-    private final Supplier<Optional<RebuildSource>> rebuildSource;
-    private final Supplier<Optional<LocalMember>> settings;
-
-    public HostAssessor(
-            EvidenceCollector collector,
-            ClusterAccess cluster,
-            OtherClusterDetector otherClusters,
-            DataInspector inspector,
-            Preflight preflight,
-            Supplier<PreflightReport> latestPreflight,
-            Supplier<Optional<RebuildSource>> rebuildSource,
-            Supplier<Optional<LocalMember>> settings) {
-        this.collector = collector;
-        this.cluster = cluster;
-        this.otherClusters = otherClusters;
-        this.inspector = inspector;
-        this.preflight = preflight;
-        this.latestPreflight = latestPreflight;
-        this.rebuildSource = rebuildSource;
-        this.settings = settings;
-    }
+/** Collects what the agent knows about its cluster, and assesses this host against it. */
+public record HostAssessor(
+        EvidenceCollector collector,
+        ClusterAccess cluster,
+        OtherClusterDetector otherClusters,
+        DataInspector inspector,
+        Preflight preflight,
+        Supplier<PreflightReport> latestPreflight,
+        Supplier<Optional<RebuildSource>> rebuildSource,
+        Supplier<Optional<LocalMember>> settings)
+        implements AssessmentSource {
 
     @Override
     public Assessment assess(HealthObservation observation) {
@@ -58,7 +39,7 @@ public final class HostAssessor implements AssessmentSource {
     }
 
     public Assessment assess(HealthObservation observation, Intent intent) {
-        return collector.assess(observation, readContext(observation, intent));
+        return FailureMatcher.assess(collector.collect(observation, readContext(observation, intent)), true);
     }
 
     /** Like {@link #assess}, but with the plan. */

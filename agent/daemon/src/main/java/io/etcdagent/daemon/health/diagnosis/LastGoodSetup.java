@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.health.diagnosis;
 
 import io.etcdagent.daemon.cluster.view.StateFile;
-import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -69,13 +68,9 @@ final class LastGoodSetup {
     private static boolean mayForceNewCluster(NextStart nextStart) {
         return nextStart
                         .runningSettings()
-                        .filter(LastGoodSetup::forcesNewCluster)
+                        .filter(running -> running.isEnabled(ForceNewClusterCheck.SETTING))
                         .isPresent()
                 || !ForceNewClusterCheck.check(nextStart).isEmpty();
-    }
-
-    private static boolean forcesNewCluster(EtcdSettings settings) {
-        return settings.isEnabled(ForceNewClusterCheck.SETTING);
     }
 
     /** Returns whether the kubelet cannot run the manifest or may have passed it over, even if the member works. */

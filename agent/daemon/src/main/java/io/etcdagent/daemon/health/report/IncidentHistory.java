@@ -81,7 +81,7 @@ public final class IncidentHistory implements IncidentLog {
     private final Time time;
 
     // Guarded by this.
-    private final IncidentDetector detector;
+    private final IncidentDetector detector = new IncidentDetector();
     private final IncidentTracker tracker;
     private final RestoreWindow restore;
     private final List<Election> elections = new ArrayList<>();
@@ -103,7 +103,6 @@ public final class IncidentHistory implements IncidentLog {
         this.flushInterval = healthInterval.dividedBy(2);
         this.time = time;
         Optional<SavedIncidents> saved = file.read(content -> content);
-        detector = new IncidentDetector();
         tracker = new IncidentTracker(saved.map(SavedIncidents::incidents).orElse(List.of()), time.now(), time.nanos());
         restore = new RestoreWindow(tracker);
         localName = saved.map(SavedIncidents::member).orElse(node.host());

@@ -227,8 +227,7 @@ public final class NodeMonitor implements AutoCloseable {
     /** Queries etcd for its current quota, which may have been raised since the last measurement. */
     public Quota currentQuota() {
         try {
-            return EtcdMetrics.read(http, sourcesSupplier.get().metricsUrls(), time.nanos(), this::isServing)
-                    .quota();
+            return scrape(sourcesSupplier.get().metricsUrls()).quota();
         } catch (IOException e) {
             return Quota.UNKNOWN;
         }
@@ -239,8 +238,7 @@ public final class NodeMonitor implements AutoCloseable {
         List<URI> localUrls = sourcesSupplier.get().metricsUrls();
         List<URI> urls = localUrls.contains(endpoint) ? localUrls : List.of(endpoint);
         try {
-            return Optional.of(
-                    EtcdMetrics.read(http, urls, time.nanos(), this::isServing).sendingSnapshot());
+            return Optional.of(scrape(urls).sendingSnapshot());
         } catch (IOException e) {
             return Optional.empty();
         }
@@ -249,11 +247,7 @@ public final class NodeMonitor implements AutoCloseable {
     /** Asks the local etcd for the serving members that it does not consider connected. Empty if it does not say. */
     public List<MemberId> readInactivePeers() {
         try {
-            return EtcdMetrics.read(http, sourcesSupplier.get().metricsUrls(), time.nanos(), this::isServing)
-                    .load()
-                    .inactivePeers()
-                    .keySet()
-                    .stream()
+            return scrape(sourcesSupplier.get().metricsUrls()).load().inactivePeers().keySet().stream()
                     .sorted()
                     .toList();
         } catch (IOException e) {
@@ -371,6 +365,10 @@ public final class NodeMonitor implements AutoCloseable {
         return findings;
     }
 
+    private EtcdMetrics scrape(List<URI> urls) throws IOException {
+        return EtcdMetrics.read(http, urls, time.nanos(), this::isServing);
+    }
+
     private boolean isServing(MemberId id) {
         ClusterView view = cluster.get();
         return view.find(id).filter(view::isServing).isPresent();
@@ -382,7 +380,7 @@ public final class NodeMonitor implements AutoCloseable {
         Optional<String> failure = Optional.empty();
         Quota quota = Quota.UNKNOWN;
         try {
-            EtcdMetrics sample = EtcdMetrics.read(http, sources.metricsUrls(), time.nanos(), this::isServing);
+            EtcdMetrics sample = scrape(sources.metricsUrls());
             metrics.removeIf(previous -> !sample.isSameProcess(previous)
                     || sample.timestampNanos() - previous.timestampNanos() > METRICS_RETENTION.toNanos());
             metrics.add(sample);

@@ -67,6 +67,7 @@ public record GateResult(
                         overridden,
                         overridden ? null : retry,
                         overridden || cause == null ? null : cause.wireName(),
+                        null,
                         null)
                 .withSkipped(skipped);
     }

@@ -14,6 +14,8 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.GateInput;
+import io.etcdagent.daemon.operation.gates.StopGates;
+import io.etcdagent.daemon.recover.MemberData;
 import io.etcdagent.daemon.recover.MemberRemoval;
 import io.etcdagent.daemon.recover.RemovalGates;
 import io.etcdagent.daemon.recover.RemovalGates.RemovalContext;
@@ -44,20 +46,12 @@ import java.util.Set;
  */
 public final class LeaveOperation extends MembershipOperation {
 
-    /** Locates etcd's data directory. */
-    @FunctionalInterface
-    public interface DataLocator {
-
-        /** Returns the data directory, or throws if its location is unknown. */
-        DataDirectory locate() throws IOException;
-    }
-
-    private final DataLocator dataLocator;
+    private final MemberData memberData;
     private final MemberId member;
 
-    public LeaveOperation(OperationRun run, OperationServices services, DataLocator dataLocator) {
+    public LeaveOperation(OperationRun run, OperationServices services, MemberData memberData) {
         super(run, services);
-        this.dataLocator = dataLocator;
+        this.memberData = memberData;
         this.member = run.node().member();
     }
 
@@ -119,7 +113,7 @@ public final class LeaveOperation extends MembershipOperation {
         DataDirectory data;
         List<Path> oldData;
         try {
-            data = dataLocator.locate();
+            data = memberData.directory();
             data.blockStart(
                     DataDirectory.LEAVE_OWNER,
                     run.node().label() + " left cluster " + run.node().cluster().hex() + " at "
@@ -179,7 +173,7 @@ public final class LeaveOperation extends MembershipOperation {
         Optional<MemberId> dataOwner = Optional.empty();
         GateView dataGate;
         try {
-            DataDirectory data = dataLocator.locate();
+            DataDirectory data = memberData.directory();
             data.checkReplaceable();
             dataOwner = LocalData.read(data.walPath()).member();
             dataGate = GateView.pass(GateId.DATA_DIRECTORY, "The data in " + data.path() + " can be moved aside.");
@@ -190,7 +184,7 @@ public final class LeaveOperation extends MembershipOperation {
                     spell(RemovalGates.removeFromAnotherHost(member)));
         }
         return List.of(
-                RemovalGates.checkUnit(observation, localEtcd.spelling()),
+                StopGates.unitState(observation, localEtcd.spelling()).toView(GateId.UNIT_STATE),
                 RemovalGates.checkSameMember(
                         observation, member, localEtcd.configuredMember(), dataOwner, overrides, localEtcd.spelling()),
                 dataGate);

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.recover.membership;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
-import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -87,8 +86,7 @@ abstract class MembershipOperation extends ResumableOperation {
      */
     final void ensureRecord(MemberId affectedMember) throws OperationAbortedException {
         try {
-            Optional<StoredDisruption> stored = services.coordination().record().read();
-            if (stored.isEmpty() || !stored.get().disruption().memberId().equals(affectedMember.hex())) {
+            if (removal.findRecord(affectedMember).isEmpty()) {
                 stop.writeRecord();
             }
         } catch (CoordinationException e) {

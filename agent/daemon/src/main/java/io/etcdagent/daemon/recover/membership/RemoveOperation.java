@@ -108,10 +108,7 @@ public final class RemoveOperation extends MembershipOperation {
 
     private Optional<StoredDisruption> findRecord(MemberId member) {
         try {
-            return services.coordination()
-                    .record()
-                    .read()
-                    .filter(stored -> stored.disruption().memberId().equals(member.hex()));
+            return removal.findRecord(member);
         } catch (CoordinationException ignored) {
             // The result is only informational. The operation reads the record again.
             return Optional.empty();

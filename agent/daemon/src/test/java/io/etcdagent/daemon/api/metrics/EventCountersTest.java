@@ -166,7 +166,7 @@ class EventCountersTest {
     }
 
     private static GateView gate(String name) {
-        return new GateView(name, true, false, "evidence", "remedy", List.of(), false, null, null, null);
+        return new GateView(name, true, false, "evidence", "remedy", List.of(), false, null, null, null, null);
     }
 
     private static OperationEvent event(long millis, Phase phase, OperationState state, GateView... gates) {

@@ -457,7 +457,7 @@ public final class RepairPlannerTest {
                         pod, new GatePreview(pod, host.observation(), world.preflight(), host.configuredMember()));
                 Objects.requireNonNull(plans.get(UNIT)).add(plan.steps());
                 Objects.requireNonNull(plans.get(KUBEADM)).add(podPlan.steps());
-                rows.add(RepairPlanner.select(state, gates).row());
+                rows.add(new RepairPlanner(state, gates).select().row());
                 actions.add(plan.action());
                 checkKubeadm(world, plan, podPlan);
                 findViolation(world, state, plan, gatesByCommand)
