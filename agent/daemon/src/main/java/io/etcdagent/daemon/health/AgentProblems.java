@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
 import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.host.spelling.Spelling;
@@ -38,9 +37,7 @@ record AgentProblems(
                 .flatMap(Optional::stream)
                 .map(Notice::of);
         List<Notice> keys = invalidValues.describe(
-                EtcdctlCommand.of(view, identity.settings()),
-                rollbacks.essentialKeys(view.members().map(MemberList::members).orElse(List.of())),
-                spelling);
+                EtcdctlCommand.of(view, identity.settings()), rollbacks.essentialKeys(view.allMembers()), spelling);
         Stream<Notice> mismatch = view.localMember().flatMap(identity::describeMismatch).stream()
                 .map(message -> Notice.of(message).withNext(NextStep.here("To see both", ControlAgent.CHECK_CONFIG)));
         return Stream.of(mismatch, setup, keys.stream())

@@ -122,7 +122,7 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
      * members without a unique name are listed by ID.
      */
     String initialCluster() {
-        List<Member> peers = cluster.members().map(MemberList::members).orElse(List.of()).stream()
+        List<Member> peers = cluster.allMembers().stream()
                 .filter(member -> member.peerUrls().stream().noneMatch(configuredMember.peerUrls()::contains))
                 .toList();
         Stream<String> peerEntries =

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.restart;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -93,8 +92,7 @@ public final class UpgradeCheck {
      * @param cluster a fresh observation
      */
     public List<GateView> check(EtcdVersion target, ClusterView cluster) {
-        EtcdVersion current = cluster.localId()
-                .flatMap(cluster::status)
+        EtcdVersion current = cluster.localStatus()
                 .flatMap(status -> EtcdVersion.parse(status.version()))
                 .orElse(null);
         EtcdSettings settings = currentSettings.get().orElse(null);
@@ -197,7 +195,7 @@ public final class UpgradeCheck {
                         MemberFiles.databaseFile(settings.dataDirectory().value()), MvccStore::members)
                 .value()
                 .members();
-        return compareMembers(stored, cluster.members().map(MemberList::members).orElse(List.of()));
+        return compareMembers(stored, cluster.allMembers());
     }
 
     /**

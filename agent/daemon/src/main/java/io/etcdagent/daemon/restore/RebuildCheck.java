@@ -280,7 +280,7 @@ public final class RebuildCheck {
      * list can be 30 seconds older than the data, and either may have been rolled back.
      */
     private List<Peer> peers(ClusterView cluster, Map<URI, String> configuredPeers, DataSource localData) {
-        List<Member> listed = cluster.members().map(MemberList::members).orElse(List.of());
+        List<Member> listed = cluster.allMembers();
         Map<URI, String> unlisted = new TreeMap<>(listed.isEmpty() ? configuredPeers : Map.of());
         StoredMembers.findUnlisted(
                         localData.members(), listed, services.localEtcd().configuredMember())

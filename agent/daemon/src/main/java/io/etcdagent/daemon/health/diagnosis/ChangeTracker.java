@@ -180,7 +180,7 @@ public final class ChangeTracker {
                         .runningSettings()
                         .filter(running -> nextStart.command().isEtcd())
                         .orElse(nextStart.settings()),
-                view.localId().flatMap(view::status).map(MemberStatus::version).orElse(""),
+                view.localStatus().map(MemberStatus::version).orElse(""),
                 lastGood.get()
                         .map(MemberSetup::salt)
                         .orElseGet(() -> time.randomUuid().toString()));

@@ -128,7 +128,7 @@ record Evidence(
     }
 
     List<Member> members() {
-        return cluster().members().map(MemberList::members).orElse(List.of());
+        return cluster().allMembers();
     }
 
     HostIdentity identity() {

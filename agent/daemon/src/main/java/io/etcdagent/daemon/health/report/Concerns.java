@@ -158,7 +158,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
             PreflightReport preflight, ClusterView view, Spelling spelling) {
         return preflight.findings().stream()
                 .filter(finding -> finding.kind() == PreflightFinding.Kind.VOLUME_NOT_MOUNTED
-                        && view.localId().flatMap(view::status).isPresent())
+                        && view.localStatus().isPresent())
                 .findFirst()
                 .map(finding -> Concern.of(
                                 DiagnosisId.VOLUME_NOT_MOUNTED,

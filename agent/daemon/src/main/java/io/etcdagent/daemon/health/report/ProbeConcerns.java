@@ -177,7 +177,7 @@ final class ProbeConcerns {
 
     List<Concern> members() {
         List<Concern> concerns = new ArrayList<>();
-        List<Member> members = view.members().map(MemberList::members).orElse(List.of()).stream()
+        List<Member> members = view.allMembers().stream()
                 .sorted(Comparator.comparing(Member::name))
                 .toList();
         members.stream().filter(member -> !isExplained(member)).forEach(member -> concerns.addAll(describe(member)));

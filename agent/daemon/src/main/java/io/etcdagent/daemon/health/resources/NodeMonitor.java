@@ -429,7 +429,7 @@ public final class NodeMonitor implements AutoCloseable {
 
     private void recordDatabaseSize(EtcdMetrics sample) {
         ClusterView view = cluster.get();
-        MemberStatus status = view.localId().flatMap(view::status).orElse(null);
+        MemberStatus status = view.localStatus().orElse(null);
         if (status != null && sample.compactRevision().isPresent()) {
             history = history.with(new DatabaseHistory.Sample(
                     sample.timestampNanos(),

@@ -197,8 +197,7 @@ public record Thresholds(
         if (quota.limit().isEmpty()) {
             return ok(Check.QUOTA_USAGE, "This member has no quota.");
         }
-        long size = cluster.localId()
-                .flatMap(cluster::status)
+        long size = cluster.localStatus()
                 .map(MemberStatus::dbSize)
                 .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
         double usedPercent = quota.percentOf(size);

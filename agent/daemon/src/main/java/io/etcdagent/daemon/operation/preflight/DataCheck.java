@@ -244,7 +244,7 @@ public final class DataCheck {
         Path directory = settings.dataDirectory().value();
         if (!settings.isSet("data-dir")
                 || !Files.isDirectory(directory)
-                || cluster.localId().flatMap(cluster::status).isPresent()
+                || cluster.localStatus().isPresent()
                 || (lastKnownWal.isPresent() && hasWal(lastKnownWal.get()))) {
             return false;
         }

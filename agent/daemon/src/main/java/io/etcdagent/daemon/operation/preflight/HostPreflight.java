@@ -202,7 +202,7 @@ public final class HostPreflight implements Preflight {
         }
         // The definition may be an old one.
         boolean running = nextStart.flatMap(NextStart::runningSettings).isPresent()
-                && cluster.localId().flatMap(cluster::status).isPresent();
+                && cluster.localStatus().isPresent();
         if (!running && findings.stream().noneMatch(PreflightFinding::blocksStart)) {
             findings.addAll(rollbackCheck.check(dataCheck.findFiles(nextStart.map(NextStart::settings)), cluster));
         }

@@ -197,7 +197,7 @@ public final class PreflightMonitor implements AutoCloseable {
             refresh(time.signal());
         }
         Optional<String> invocationId = unit.flatMap(UnitState::invocationId)
-                .filter(id -> view.localId().flatMap(view::status).isPresent());
+                .filter(id -> view.localStatus().isPresent());
         if (servingInvocationId == null) {
             servingInvocationId = invocationId.orElse("");
         } else if (invocationId.isPresent() && !invocationId.get().equals(servingInvocationId)) {
@@ -252,8 +252,8 @@ public final class PreflightMonitor implements AutoCloseable {
     static CheckView toView(PreflightReport report, ClusterView cluster, Spelling spelling) {
         List<PreflightFinding> blockers = report.restartBlockers();
         // A member that serves from deleted files appears healthy, but its acknowledged writes are not durable.
-        boolean servesWithoutData = cluster.localId().flatMap(cluster::status).isPresent()
-                && report.findMissingData().isPresent();
+        boolean servesWithoutData =
+                cluster.localStatus().isPresent() && report.findMissingData().isPresent();
         CheckState state = servesWithoutData ? CheckState.CRITICAL : CheckState.WARNING;
         List<PreflightFinding> problems =
                 blockers.isEmpty() ? report.unreadableSettings().stream().toList() : blockers;

@@ -102,7 +102,7 @@ public final class WalCheck {
     }
 
     private static Optional<MemberStatus> findLocalStatus(ClusterView cluster) {
-        return cluster.localId().flatMap(cluster::status);
+        return cluster.localStatus();
     }
 
     /**
