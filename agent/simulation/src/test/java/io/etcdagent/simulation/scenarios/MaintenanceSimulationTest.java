@@ -633,7 +633,7 @@ class MaintenanceSimulationTest {
                 assertEquals(Optional.of(ExitCode.FAILED), operator.run());
             } else {
                 schedule.complete(host, OperationKind.STOP);
-                damage.test(host);
+                assertTrue(damage.test(host));
                 schedule.complete(host, OperationKind.START);
             }
             OperationView result = schedule.fixture.lastOperation(host);
