@@ -9,6 +9,7 @@ import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import io.etcdagent.daemon.Agent;
 import io.etcdagent.daemon.OperationCatalog;
+import io.etcdagent.daemon.cluster.ClusterServices;
 import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.RestartLock;
@@ -16,6 +17,8 @@ import io.etcdagent.daemon.cluster.coordination.SharedState;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
 import io.etcdagent.daemon.cluster.probe.ClusterProbe;
+import io.etcdagent.daemon.health.HealthMonitors;
+import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.simulation.host.SimulatedAgent;
@@ -47,7 +50,12 @@ class CompositionRootTest {
 
         noClasses()
                 .that()
-                .doNotBelongToAnyOf(Agent.class, ClusterAccess.class)
+                .doNotBelongToAnyOf(
+                        Agent.class,
+                        ClusterServices.class,
+                        ClusterAccess.class,
+                        OperationServices.class,
+                        HealthMonitors.class)
                 .and()
                 .doNotBelongToAnyOf(components.toArray(Class<?>[]::new))
                 .and()

@@ -18,6 +18,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -47,6 +48,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.EnumSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /**
@@ -613,6 +615,28 @@ class MaintenanceSimulationTest {
                     OperationState.SUCCEEDED,
                     schedule.complete(host, OperationKind.START).state());
             assertEquals(starts + (changed ? 1 : 0), schedule.fixture.node(host).startCount());
+        });
+    }
+
+    @ParameterizedTest
+    @EnumSource(names = {"STOP", "STOP_FOR_COMMAND", "STOP_FOR_REBOOT"})
+    void agentCrashesBeforeStopAndIsCutOff_doesNotReportStop(OperationKind kind) {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            schedule.fixture.submit(host, OperationRequest.of(kind));
+            assertTrue(schedule.fixture.awaitPhase(host, Phase.STOP));
+            host.crash(Duration.ofSeconds(1));
+            schedule.fixture.etcd.isolate(host.name());
+            schedule.fixture.settle();
+
+            assertFalse(host.unit().isStopped());
+            assertEquals(
+                    OperationState.RUNNING, schedule.fixture.lastOperation(host).state());
+
+            schedule.fixture.etcd.healPartitions();
+            schedule.invariants.awaitEnd(stopped -> {});
+            assertEquals(
+                    OperationState.FAILED, schedule.fixture.lastOperation(host).state());
         });
     }
 

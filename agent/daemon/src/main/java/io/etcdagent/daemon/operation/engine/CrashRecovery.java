@@ -175,7 +175,7 @@ final class CrashRecovery {
                 // An earlier pass may have acted on the record alone, which is void now that the member is not listed.
                 timer.disarmIfStarted();
             }
-            return running != null && running.needsExplicitStart()
+            return running != null && isStopInEffect(running)
                     ? new PendingWork.Maintenance(describeStop(label(null), running))
                     : new PendingWork.MemberUnknown();
         }
@@ -194,6 +194,18 @@ final class CrashRecovery {
         } catch (OperationStoreException e) {
             return new PendingWork.Cleanup(e.notice());
         }
+    }
+
+    /**
+     * Returns whether a stop may be reported as done while the record cannot be read. Its caller would go on to work on the host or
+     * to reboot it, so a stop that a later pass is going to revert must not be. A rebuild checks the other members itself.
+     */
+    private boolean isStopInEffect(OperationCheckpoint running) {
+        boolean interrupted = running.phase() == Phase.STOP && running.kind().isStop() && !running.isStopForRebuild();
+        return running.needsExplicitStart()
+                && (!interrupted
+                        || CrashRecoveryPolicy.decide(running, null, readUnitState())
+                                == CrashRecoveryPolicy.Action.KEEP_STOPPED);
     }
 
     /** Checks the postcondition of a stop that was interrupted. */
@@ -268,7 +280,7 @@ final class CrashRecovery {
             // its gates.
             return new PendingWork.None();
         }
-        if (running.needsExplicitStart()) {
+        if (isStopInEffect(running)) {
             return new PendingWork.Maintenance(
                     describeStop(node.label(), running), running.kind() == OperationKind.GUARD);
         }
