@@ -259,6 +259,24 @@ class GuardSimulationTest {
     }
 
     @Test
+    void restart_stoppedPeerRunsAgain_waitsForEndOfMaintenance() {
+        Scheduler.runMany(3, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            Outage.MAINTENANCE.inject(cluster);
+            cluster.peer.unit().startManually();
+            scheduler.sleep(Duration.ofSeconds(20), "let the peer serve");
+            SimulatedGuard job = cluster.submit(cluster.host, Job.RESTART);
+            scheduler.sleep(Duration.ofMinutes(1), "let the job wait");
+            assertEquals(State.WAITING, job.state());
+
+            cluster.peer.submit(OperationKind.START);
+
+            assertAllEndIn(State.PROCEEDED, List.of(job));
+            cluster.settle();
+        });
+    }
+
+    @Test
     void restart_twoAttemptsCannotWriteCheckpoint_stillTakesLock() {
         Scheduler.runMany(4, scheduler -> {
             Cluster cluster = Cluster.withInvariants(scheduler, 3);

@@ -209,7 +209,9 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         // The record of a member that stays up belongs to an agent that cannot remove it.
         boolean up = otherVoters().stream().anyMatch(voter -> isFor(record, voter.id()) && !isDown(cluster, voter));
         Duration timeout = up && record.kind() == OperationKind.GUARD ? RESTART_TIMEOUT : REBOOT_TIMEOUT;
-        return (outlastsLock || job == Job.REBOOT) && age.compareTo(timeout) < 0;
+        // The start that ends a maintenance restarts an etcd that another program has started early, and takes no lock.
+        boolean mayStopAgain = up && record.kind() == OperationKind.STOP;
+        return (outlastsLock || mayStopAgain || job == Job.REBOOT) && age.compareTo(timeout) < 0;
     }
 
     /**
