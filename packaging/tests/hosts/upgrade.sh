@@ -139,7 +139,7 @@ scenario_upgrade_survives_killed_client() {
     upgrade_fails 3 host3 3.7 || return 1
     run_printed_step "$admin_host" ' start' || return 1
 
-    assert await_idle_cluster || return 1
+    assert await 60 has_no_disruption || return 1
     kill_upgrade_at host1 started || return 1
     assert exits_with 0 upgrade 3.7 || return 1
     log "$output"
@@ -311,7 +311,7 @@ exec_plain_member() {
 reinstall_on() {
     exits_with 0 on_host "$1" "$installer" "$(archive "$2")" /usr/bin || return 1
     await 30 has_no_disruption || { shows_first_screen "$1" 'etcd-agentctl start' && run_printed_step "$1"; } || return 1
-    await_idle_cluster
+    await 60 has_no_disruption
 }
 
 has_no_disruption() { [[ $(api host1 /v1/lock) != *'"disruption"'* ]]; }
