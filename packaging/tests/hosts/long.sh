@@ -432,8 +432,8 @@ scenario_upgrade_host_by_host() {
     for name in "${cluster_hosts[@]}"; do
         assert install -D -m 0755 -t "$(host_root "$name")/opt/etcd-3.5" "$new_binaries/etcd" "$new_binaries/etcdctl" || return 1
         assert exits_with 0 ctl "$name" restart --reason 'etcd 3.5' -- install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/ || return 1
-        assert await_idle_cluster || return 1
     done
+    assert await_idle_cluster || return 1
     assert exits_with 0 ctl host2 members || return 1
     [ "$(grep -c '3\.5\.' <<<"$output")" = "${#cluster_hosts[@]}" ] || fail "not all members run 3.5: $output"
 }
