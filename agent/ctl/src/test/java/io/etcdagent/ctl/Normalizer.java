@@ -93,6 +93,8 @@ final class Normalizer implements UnaryOperator<String> {
      * from warnings that etcd logs only on some runs.
      */
     private void addTimingRules() {
+        // SSH carries standard output and standard error separately, so either may arrive first.
+        addRule("(?m)^(The command failed .*\\n)(etcd-\\d was started and is healthy\\.\\n)", "$2$1");
         // Whether a health check has seen a brief fault, and whether a busy machine has stalled the agent.
         addRule("(?m)^Last incident: .*\\n(    .*\\n)*", "");
         addRule("(?m)^<time>  <duration>  pause: .*\\n(    .*\\n)*", "");
