@@ -119,7 +119,11 @@ final class OperationHistoryIT {
         Set<OperationKind> kinds = EnumSet.range(OperationKind.RESTART, OperationKind.CLEAR_ALARM);
         kinds.remove(OperationKind.REBOOT_LOCK);
         // A request without the fields that these require is invalid.
-        kinds.removeAll(Set.of(OperationKind.RESTORE, OperationKind.CHECK_JOIN, OperationKind.STOP_FOR_REBUILD));
+        kinds.removeAll(Set.of(
+                OperationKind.STOP_FOR_UPGRADE,
+                OperationKind.RESTORE,
+                OperationKind.CHECK_JOIN,
+                OperationKind.STOP_FOR_REBUILD));
         for (OperationKind kind : kinds) {
             AgentProblemException refusal = assertThrows(AgentProblemException.class, () -> agent.submit(kind));
             assertTrue(
