@@ -31,6 +31,7 @@ import io.etcdagent.daemon.health.LocalChecks;
 import io.etcdagent.daemon.health.diagnosis.HostAssessor;
 import io.etcdagent.daemon.health.resources.NodeMonitor;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
+import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.time.Time;
@@ -100,6 +101,7 @@ public final class Agent implements AutoCloseable {
         AgentConfig config = configTracker.current();
         SettingsSource settings = new DiscoveredSettings(configTracker, platform);
         OperationStore store = host.operationStore();
+        EtcdTool tool = platform.etcdTool(config.deployment());
         EventCounters counters = new EventCounters(time::nanos);
         context = new HostContext(
                 host.identity(),
@@ -127,8 +129,7 @@ public final class Agent implements AutoCloseable {
         backups = Backups.create(context, cluster, config.backups(), host.backupHooks());
         ReplacementServices replacement =
                 ReplacementServices.create(context, cluster, host.preflight(), config.credentials(), backups::latest);
-        restore = RestoreServices.create(
-                context, replacement, config.backups().directory(), platform.etcdSearchPath(config.deployment()));
+        restore = RestoreServices.create(context, replacement, config.backups().directory(), tool);
 
         List<Path> certificates =
                 config.tlsListener().map(TlsListener.Settings::certificates).orElse(List.of());

@@ -18,7 +18,6 @@ import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.daemon.operation.preflight.StartSafety;
 import io.etcdagent.daemon.operation.state.OperationStore;
-import io.etcdagent.daemon.restore.RestoredData;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.systemd.Command;
@@ -199,7 +198,7 @@ public final class Main {
         }
         List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
         report.config()
-                .flatMap(config -> RestoredData.findRestoreTool(platform.etcdSearchPath(config.deployment())))
+                .flatMap(config -> platform.etcdTool(config.deployment()).find())
                 .flatMap(platform.processLauncher()::blocker)
                 .map(reason -> "A rebuild would be refused: " + reason + ".")
                 .ifPresent(text -> findings.add(new PreflightFinding(Kind.NOT_CHECKED, text, ProcessLauncher.REMEDY)));

@@ -25,6 +25,7 @@ import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.DefinitionCache;
+import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.PendingReboot;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
@@ -229,6 +230,10 @@ public class Platform {
     /** Creates the hooks that run after each backup. */
     BackupHooks createBackupHooks(AgentConfig config, StateDirectory stateDirectory, Time time) throws UnitException {
         return new BackupHooks(SystemdHooks.DIRECTORY, new SystemdHooks(), time);
+    }
+
+    EtcdTool etcdTool(Deployment deployment) {
+        return new EtcdTool(etcdSearchPath(deployment), processLauncher());
     }
 
     /** Returns the directories that are searched for etcd's tools. A host command's directory comes first. */

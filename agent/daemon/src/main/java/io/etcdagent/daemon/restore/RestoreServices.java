@@ -1,26 +1,21 @@
 package io.etcdagent.daemon.restore;
 
 import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.recover.ReplacementServices;
 import java.nio.file.Path;
-import java.util.List;
 
 /** What the operations of a restore or a rebuild need in addition to {@code OperationServices}. */
 public record RestoreServices(ReplacementServices replacement, RestoredData restoredData, Uploads uploads) {
 
-    /**
-     * Creates the services. Must be called before the listeners open, while every uploaded file is still a leftover.
-     *
-     * @param toolPath the directories that are searched for etcd's tools
-     */
+    /** Creates the services. Must be called before the listeners open, while every uploaded file is still a leftover. */
     public static RestoreServices create(
-            HostContext host, ReplacementServices replacement, Path backupDirectory, List<Path> toolPath) {
+            HostContext host, ReplacementServices replacement, Path backupDirectory, EtcdTool tool) {
         Uploads uploads = new Uploads(host.stateDirectory(), host.time());
         uploads.deleteAll();
         return new RestoreServices(
                 replacement,
-                new RestoredData(
-                        host.settings().current(), host.stateDirectory(), backupDirectory, toolPath, host.launcher()),
+                new RestoredData(host.settings().current(), host.stateDirectory(), backupDirectory, tool),
                 uploads);
     }
 }

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.DataDirectory.PinnedStaging;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.files.Sha256;
+import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.recover.MemberData;
 import io.etcdagent.datadir.Corruption;
@@ -74,11 +75,11 @@ public final class RestoredData {
     /** Describes the staged data. Nothing is installed without this file. */
     private static final String MANIFEST_NAME = "manifest.json";
 
+    private static final List<String> RESTORE = List.of("snapshot", "restore");
+
     private static final String NO_TOOL =
             "The restore tool etcdutl (etcdctl before etcd 3.5) is not in the agent's PATH."
                     + " Install it, or copy it to /usr/local/bin.";
-
-    private static final Duration HELP_TIMEOUT = Duration.ofSeconds(30);
 
     /** How many of etcd's users are listed at most, so that a request with them stays well below the API's limit. */
     private static final int MAX_USERS = 200;
@@ -123,26 +124,18 @@ public final class RestoredData {
     private final Optional<LocalMember> member;
     private final AtomicFile recordFile;
     private final Path backupDirectory;
-    private final List<Path> toolDirectories;
-    private final ProcessLauncher launcher;
+    private final EtcdTool tool;
 
     /**
      * Creates an instance without accessing the disk.
      *
      * @param member etcd's settings, or empty if they are unavailable
-     * @param toolDirectories the directories to search for the restore tool, in order of preference
      */
-    public RestoredData(
-            Optional<LocalMember> member,
-            Path stateDirectory,
-            Path backupDirectory,
-            List<Path> toolDirectories,
-            ProcessLauncher launcher) {
+    public RestoredData(Optional<LocalMember> member, Path stateDirectory, Path backupDirectory, EtcdTool tool) {
         this.member = member;
         this.recordFile = new AtomicFile(stateDirectory.resolve("rebuild.json"));
         this.backupDirectory = backupDirectory;
-        this.toolDirectories = List.copyOf(toolDirectories);
-        this.launcher = launcher;
+        this.tool = tool;
     }
 
     // ---- the source ----
@@ -253,16 +246,11 @@ public final class RestoredData {
         return readError instanceof NoSuchFileException ? SourceCondition.MISSING : SourceCondition.UNREADABLE;
     }
 
-    /**
-     * Like {@link #source}, but also asks etcdctl whether it can restore. That of etcd 3.6 cannot, whatever the data's
-     * version.
-     */
+    /** Like {@link #source}, but also asks the tool whether it can restore. */
     DataSource sourceWithToolCheck(Optional<String> backup) {
         DataSource source = source(backup);
         try {
-            boolean usable = source.error().isPresent()
-                    || requireTool().endsWith("etcdutl")
-                    || readToolHelp().contains("--data-dir");
+            boolean usable = source.error().isPresent() || tool.takesDataDirectory(RESTORE);
             return usable ? source : source.withError(NO_TOOL);
         } catch (IOException e) {
             return source.withError("Cannot run the restore tool: " + FileErrors.describe(e) + ".");
@@ -392,11 +380,11 @@ public final class RestoredData {
     private Optional<String> findBlocker(MvccStore.Info info) throws IOException {
         // A storage version indicates etcd 3.6 or later, in which etcdctl cannot restore snapshots.
         boolean requiresEtcdutl = info.storageVersion().isPresent();
-        Optional<Path> tool = findRestoreTool(toolDirectories);
-        if (tool.isEmpty() || (requiresEtcdutl && !tool.get().endsWith("etcdutl"))) {
+        Optional<Path> program = tool.find();
+        if (program.isEmpty() || (requiresEtcdutl && !program.get().endsWith("etcdutl"))) {
             return Optional.of(NO_TOOL);
         }
-        Optional<String> blocker = launcher.blocker(tool.get());
+        Optional<String> blocker = tool.launcher().blocker(program.get());
         if (blocker.isPresent()) {
             return Optional.of("Cannot run the restore tool: " + blocker.get() + ". " + ProcessLauncher.REMEDY + ".");
         }
@@ -413,14 +401,6 @@ public final class RestoredData {
                 : Optional.of("The restore needs " + FileSize.format(requiredBytes)
                         + " in addition to the old data, but only " + FileSize.format(freeBytes) + " is free in "
                         + dataDirectory() + ".");
-    }
-
-    /** Finds the restore tool. etcdutl was added in etcd 3.5 and is required as of 3.6. */
-    public static Optional<Path> findRestoreTool(List<Path> toolDirectories) {
-        return Stream.of("etcdutl", "etcdctl")
-                .flatMap(name -> toolDirectories.stream().map(directory -> directory.resolve(name)))
-                .filter(Files::isExecutable)
-                .findFirst();
     }
 
     DataDirectory data() throws IOException {
@@ -454,18 +434,8 @@ public final class RestoredData {
 
     /** Returns whether the restore tool can bump the revision, which etcd supports as of 3.4.27 and 3.5.10. */
     boolean canBumpRevision() throws IOException {
-        String options = readToolHelp();
+        String options = tool.readHelp(RESTORE);
         return options.contains("--bump-revision") && options.contains("--mark-compacted");
-    }
-
-    private String readToolHelp() throws IOException {
-        List<String> argv = restoreCommand();
-        argv.add("--help");
-        Command.Result help = runTool(argv, HELP_TIMEOUT);
-        if (!help.succeeded()) {
-            throw new IOException(String.join(" ", argv) + " failed with exit status " + help.exitStatus());
-        }
-        return help.stdout() + help.stderr();
     }
 
     /**
@@ -477,19 +447,6 @@ public final class RestoredData {
     static long targetRevision(long maxRevision, Instant now) {
         long clockRevision = Duration.between(REVISION_EPOCH, now).toMillis() * REVISIONS_PER_MILLISECOND;
         return clockRevision > Math.max(maxRevision, FALLBACK_BUMP) ? clockRevision : maxRevision + FALLBACK_BUMP;
-    }
-
-    private List<String> restoreCommand() throws IOException {
-        return new ArrayList<>(List.of(requireTool().toString(), "snapshot", "restore"));
-    }
-
-    private Path requireTool() throws IOException {
-        return findRestoreTool(toolDirectories)
-                .orElseThrow(() -> new IOException("neither etcdutl nor etcdctl is installed"));
-    }
-
-    private Command.Result runTool(List<String> argv, Duration timeout) throws IOException {
-        return launcher.run(new Command(argv, timeout, Optional.of(Map.of("ETCDCTL_API", "3")), Optional.empty()));
     }
 
     /**
@@ -508,21 +465,13 @@ public final class RestoredData {
         Command.Result result;
         try (PinnedPath source = PinnedPath.of(file);
                 PinnedStaging staging = data.pinStaging()) {
-            result = runTool(restoreCommand(source.path(), staging.restoreTarget(), token, bump), RESTORE_TIMEOUT);
+            result = tool.run(restoreCommand(source.path(), staging.restoreTarget(), token, bump), RESTORE_TIMEOUT);
         }
         // Moving the old data aside is irreversible, so verify that the new data exists.
         if (!result.succeeded() || !data.acceptRestored()) {
-            throw new IOException("Cannot restore " + file + ": " + describeFailure(result));
+            throw new IOException("Cannot restore " + file + ": " + EtcdTool.describeFailure(result));
         }
         return stagedInfo().revision();
-    }
-
-    private static String describeFailure(Command.Result result) {
-        return result.stderr()
-                .lines()
-                .filter(line -> line.startsWith("Error"))
-                .findFirst()
-                .orElse("exit status " + result.exitStatus());
     }
 
     MvccStore.Info stagedInfo() throws IOException {
@@ -542,20 +491,15 @@ public final class RestoredData {
                     + FileSize.format(requiredBytes) + " in " + dataDirectory());
         }
         try (PinnedStaging staging = data().pinStaging()) {
-            Command.Result result = runTool(
-                    List.of(
-                            requireTool().toString(),
-                            "defrag",
-                            "--data-dir=" + staging.directory().path()),
-                    RESTORE_TIMEOUT);
+            Command.Result result = tool.defragment(staging.directory().path(), RESTORE_TIMEOUT);
             if (!result.succeeded()) {
-                throw new IOException("Cannot defragment the restored data: " + describeFailure(result));
+                throw new IOException("Cannot defragment the restored data: " + EtcdTool.describeFailure(result));
             }
         }
     }
 
     private List<String> restoreCommand(Path source, DataDirectory target, String token, long bump) throws IOException {
-        List<String> argv = restoreCommand();
+        List<String> argv = new ArrayList<>(RESTORE);
         argv.addAll(List.of(
                 source.toString(),
                 // A member's database file has no checksum, and the source has just been verified.

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.restore.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.restore.RebuildCheck.RebuildParameters;
@@ -45,7 +46,10 @@ class RestoredDataTest {
                 Optional.empty(),
                 Optional.empty());
         return new RestoredData(
-                Optional.of(member), directory, directory.resolve("backups"), List.of(), new ProcessLauncher());
+                Optional.of(member),
+                directory,
+                directory.resolve("backups"),
+                new EtcdTool(List.of(), new ProcessLauncher()));
     }
 
     private void write(String file, String content) throws IOException {

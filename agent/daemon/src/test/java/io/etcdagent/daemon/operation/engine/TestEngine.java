@@ -18,6 +18,7 @@ import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.Network;
 import io.etcdagent.daemon.health.diagnosis.EvidenceFixture;
 import io.etcdagent.daemon.host.files.DataDirectory;
+import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -60,6 +61,8 @@ import org.jspecify.annotations.Nullable;
 public final class TestEngine {
 
     private static final Duration TIMEOUT = Duration.ofMinutes(1);
+
+    private static final EtcdTool NO_TOOL = new EtcdTool(List.of(), new ProcessLauncher());
 
     private static final AssessmentSource ASSESSOR =
             observation -> EvidenceFixture.of(3).assess();
@@ -166,8 +169,8 @@ public final class TestEngine {
                 members -> observer.observeCluster(),
                 time);
         MemberData memberData = new MemberData(dataDirectory);
-        RestoredData restoredData = new RestoredData(
-                Optional.empty(), Path.of("/nonexistent"), Path.of("/nonexistent"), List.of(), new ProcessLauncher());
+        RestoredData restoredData =
+                new RestoredData(Optional.empty(), Path.of("/nonexistent"), Path.of("/nonexistent"), NO_TOOL);
         StorageLimits storage = new StorageLimits(
                 () -> Quota.UNKNOWN,
                 () -> OptionalLong.of(Long.MAX_VALUE),
