@@ -49,6 +49,7 @@ import io.etcdagent.daemon.restart.guard.Guard;
 import io.etcdagent.daemon.restore.RestoreServices;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.daemon.space.DiskSpaceReports;
+import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.daemon.space.StorageLimits;
 import java.nio.file.Path;
 import java.util.List;
@@ -161,11 +162,13 @@ public final class Agent implements AutoCloseable {
                 DiskSpaceReports.meter(settings),
                 diskSpace::reportedFreeBytes,
                 node::isSendingSnapshot);
+        OfflineDefragmenter offline = new OfflineDefragmenter(services, tool);
         UpgradeCheck upgradeCheck = new UpgradeCheck(
                 settings::readNextStart, () -> settings.current().map(LocalMember::settings), time);
         operations = new Operations(
                 services,
-                new OperationCatalog(services, upgradeCheck, host.rebootCheck(), replacement, restore, storage)::specOf,
+                new OperationCatalog(services, upgradeCheck, host.rebootCheck(), replacement, restore, storage, offline)
+                        ::specOf,
                 host.bootIdSource(),
                 new DependentServices(
                         host.unit(), config.stateDirectory().resolve("dependents.json"), config.verifyTimeout(), time),
@@ -181,6 +184,7 @@ public final class Agent implements AutoCloseable {
                 operations,
                 services,
                 preflight.monitor(),
+                offline,
                 platform.rolloutGateTimeout());
 
         // Exiting during an operation would force the next agent process to resume it.

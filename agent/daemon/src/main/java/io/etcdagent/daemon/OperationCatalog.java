@@ -29,6 +29,7 @@ import io.etcdagent.daemon.restore.RebuildStopOperation;
 import io.etcdagent.daemon.restore.RestoreServices;
 import io.etcdagent.daemon.space.ClearAlarmOperation;
 import io.etcdagent.daemon.space.DefragmentOperation;
+import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.daemon.space.StorageLimits;
 import io.etcdagent.protocol.OperationKind;
 import java.util.Optional;
@@ -41,7 +42,8 @@ public record OperationCatalog(
         RebootCheck rebootCheck,
         ReplacementServices replacement,
         RestoreServices restore,
-        StorageLimits storage) {
+        StorageLimits storage,
+        OfflineDefragmenter offline) {
 
     /** The placeholder cluster ID for a node whose agent has never connected to a cluster. */
     private static final ClusterId NO_CLUSTER = new ClusterId(0);
@@ -54,7 +56,7 @@ public record OperationCatalog(
             case STOP_FOR_REBOOT -> onMember(run -> new RebootStopOperation(run, services, rebootCheck));
             case START -> onMember(run -> new StartOperation(run, services, replacement.participant(), upgradeCheck));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
-            case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage));
+            case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage, offline));
             case CLEAR_ALARM -> onMember(run -> new ClearAlarmOperation(run, services, storage));
             case REMOVE -> onMember(run -> new RemoveOperation(run, services));
             case LEAVE ->

@@ -80,7 +80,7 @@ final class KeySpaceFuzzTest {
         PREFLIGHT(
                 KEYS.preflightAnswers() + "a1",
                 new PreflightSurvey.Answer(
-                        1, new PreflightSurvey.Blocker("NO_DATA", List.of("data-dir"), true), false, false)),
+                        1, new PreflightSurvey.Blocker("NO_DATA", List.of("data-dir"), true), false, false, "OFFLINE")),
         CURRENT_ROLLOUT(KEYS.currentRollout(), new CurrentPointer("r1")),
         HIGH_WATER(
                 KEYS.highWaterMarks() + "a1",

@@ -211,7 +211,7 @@ public final class OperationCommands {
             name = "defragment",
             description = {
                 "Shrink the database file by releasing unused space",
-                "The member is unresponsive while etcd rewrites the file, so the same lock and gates apply as for a"
+                "A member with a large database is stopped meanwhile if that is possible, so that clients use the others. Otherwise it is unresponsive. The lock and gates are those of a"
                         + " restart. To see whether it is needed, run 'etcd-agentctl prefixes'. For a schedule, enable etcd-agent-defragment.timer.",
                 "A list in --host selects the listed members. In a cluster of one or two members, use --allow-outage on each host instead."
             },

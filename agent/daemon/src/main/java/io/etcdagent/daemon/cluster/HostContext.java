@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.net.Network;
 import io.etcdagent.daemon.etcd.settings.SettingsSource;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
+import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
@@ -39,6 +40,14 @@ public record HostContext(
 
     public String name() {
         return identity.host();
+    }
+
+    /** Returns etcd's data directory, unless its location is uncertain, which could make the agent move the wrong files. */
+    public Optional<DataDirectory> dataDirectory() {
+        return settings.current()
+                .filter(member -> member.settings().dataDirectory().certain())
+                .map(member ->
+                        new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
     }
 
     public EtcdHttp newHttpClient() {

@@ -95,7 +95,7 @@ public final class GateCheck {
     }
 
     /** Evaluates the stop gates. Once the record is written, skips the slow preflight, which runs again before etcd starts. */
-    List<GateView> checkStop(GateStage stage) {
+    public List<GateView> checkStop(GateStage stage) {
         GateInput input = collect(stage);
         List<GateView> gates = checkCluster(stage, input);
         if (!stage.recordWritten()) {

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.cluster.network.PeerStreams;
 import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.EtcdctlFactory;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
@@ -64,6 +65,7 @@ public record OperationServices(
                 cluster.identity()::configuredMember,
                 cluster.identity()::node,
                 cluster::latestView,
+                host.dataDirectory().map(DatabaseSwap::new),
                 host.name());
         ClusterObserver observer = cluster.access().health()::refreshOrUnknown;
         EtcdFailover etcd = cluster.access().coordinationClient();

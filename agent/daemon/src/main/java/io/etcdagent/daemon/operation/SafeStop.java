@@ -104,9 +104,27 @@ public final class SafeStop {
     public void prepare() throws OperationAbortedException, InterruptedException {
         acquireLock();
         awaitGates();
+        announce();
+    }
+
+    private void announce() throws OperationAbortedException, InterruptedException {
         transferLeadership();
         run.recordInvocationId();
         writeRecord();
+    }
+
+    /**
+     * Runs all steps of a restart from {@link #transferLeadership} to {@link #stopEtcd}. Unless this throws, the point of no return
+     * has passed, and the caller must start etcd even if the stop has failed.
+     *
+     * @return the failure, or empty if etcd stopped cleanly
+     */
+    public Optional<String> stopForRestart() throws OperationAbortedException, InterruptedException {
+        announce();
+        armRescueTimer(MAX_STOP_DELAY);
+        run.enterPhase(Phase.STOP, "stopping etcd");
+        recheckAndCommit();
+        return stopEtcd();
     }
 
     /** Joins the queue for the restart lock and blocks until this operation holds it. */
@@ -170,6 +188,11 @@ public final class SafeStop {
         }
     }
 
+    /** Returns the stage between {@link #acquireLock} and {@link #writeRecord}. */
+    public GateStage lockedStage() {
+        return new GateStage(run.request(), run, claim(), false);
+    }
+
     /** Waits until all gates pass, and refuses the operation if its gate timeout expires first. */
     public void awaitGates() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "running the safety checks");
@@ -177,7 +200,7 @@ public final class SafeStop {
                 .withBackoffFrom(INITIAL_GATE_POLL_INTERVAL)
                 .poll(
                         run.time().after(run.gateTimeout()),
-                        () -> gates.apply(new GateStage(run.request(), run, claim(), false)),
+                        () -> gates.apply(lockedStage()),
                         latest -> Gate.failed(latest).isEmpty() || run.isCanceled(),
                         latest -> run.events().reportWaiting(Gate.failed(latest)));
         List<GateView> failedGates = Gate.failed(results);

@@ -44,11 +44,7 @@ public record ReplacementServices(
             Credentials credentials,
             Supplier<Optional<LatestBackup>> latestBackup) {
         SettingsSource settings = host.settings();
-        // An uncertain location could make the agent move the wrong directory.
-        Optional<DataDirectory> data = settings.current()
-                .filter(member -> member.settings().dataDirectory().certain())
-                .map(member ->
-                        new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
+        Optional<DataDirectory> data = host.dataDirectory();
         return new ReplacementServices(
                 new MemberData(data),
                 new StagingEtcd(settings::readNextStart, settings.current(), host.launcher()),

@@ -5,12 +5,10 @@ import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.SafeStop;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Step;
 import java.util.Optional;
 
@@ -28,12 +26,9 @@ public final class RestartOperation extends Operation {
             return earlyResult.get();
         }
         try {
-            stop.prepare();
-            stop.armRescueTimer(SafeStop.MAX_STOP_DELAY);
-            run.enterPhase(Phase.STOP, "stopping etcd");
-            stop.recheckAndCommit();
-            // Past the point of no return: etcd is started again even if the stop fails.
-            Optional<String> failure = stop.stopEtcd();
+            stop.acquireLock();
+            stop.awaitGates();
+            Optional<String> failure = stop.stopForRestart();
             return lifecycle.startAndVerify(run, failure.orElse(null));
         } catch (OperationAbortedException e) {
             return run.undo(e);

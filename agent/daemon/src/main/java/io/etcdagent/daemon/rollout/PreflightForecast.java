@@ -4,6 +4,7 @@ import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.rollout.PreflightSurvey.Answer;
 import io.etcdagent.daemon.rollout.PreflightSurvey.Blocker;
+import io.etcdagent.daemon.space.DefragmentMethod;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
@@ -13,8 +14,10 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -45,6 +48,25 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
         Set<String> others = new HashSet<>(asked);
         others.remove(memberId);
         return new PreflightForecast(rollout, answers, others);
+    }
+
+    /** Returns a sentence for each way in which members would be defragmented. */
+    List<String> describeMethods() {
+        Map<DefragmentMethod, List<String>> namesByMethod = new EnumMap<>(DefragmentMethod.class);
+        for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.PENDING)) {
+            Optional<String> answer =
+                    Optional.ofNullable(answers.get(member.id())).map(Answer::method);
+            DefragmentMethod method = Stream.of(DefragmentMethod.values())
+                    .filter(known -> answer.equals(Optional.of(known.name())))
+                    .findFirst()
+                    .orElse(DefragmentMethod.UNKNOWN);
+            namesByMethod
+                    .computeIfAbsent(method, ignored -> new ArrayList<>())
+                    .add(NextStep.sanitizeName(Rollout.label(member)));
+        }
+        return namesByMethod.entrySet().stream()
+                .map(entry -> entry.getKey().describe(Place.joinWords(entry.getValue())))
+                .toList();
     }
 
     /** Returns a gate for each distinct obstacle. */

@@ -22,7 +22,9 @@ import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.daemon.operation.preflight.StartSafety;
+import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.protocol.AgentView;
+import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
@@ -42,8 +44,7 @@ import org.slf4j.LoggerFactory;
  * Has every agent run its preflight now, so that a rollout is not started only to pause halfway. The warnings in the
  * registrations cannot tell that, because they may be minutes old.
  *
- * <p>A request has no parameters, so concurrent callers can share
- * the answers. An answer has only types and the names of settings, and cannot permit a stop: each member checks its
+ * <p>A request is only the kind of the rollout, so concurrent callers can share the answers. An answer has only types and the names of settings, and cannot permit a stop: each member checks its
  * gates again in its turn.
  */
 public final class PreflightSurvey {
@@ -55,9 +56,15 @@ public final class PreflightSurvey {
      * @param blocker null if the preflight allows a restart
      * @param restartSkipped whether no restart is pending
      * @param restartUnknown whether it is unknown if one is, which fails a conditional restart
+     * @param method the name of a {@link DefragmentMethod}, if a defragmentation is planned
      */
     @Json
-    public record Answer(long request, @Nullable Blocker blocker, boolean restartSkipped, boolean restartUnknown) {}
+    public record Answer(
+            long request,
+            @Nullable Blocker blocker,
+            boolean restartSkipped,
+            boolean restartUnknown,
+            @Nullable String method) {}
 
     /**
      * The most severe finding that blocks a restart.
@@ -94,6 +101,7 @@ public final class PreflightSurvey {
     private final Keys keys;
     private final AgentRegistry registry;
     private final PreflightMonitor monitor;
+    private final OfflineDefragmenter offline;
 
     private final Time time;
     private final AtomicBoolean requestChanged = new AtomicBoolean();
@@ -101,11 +109,18 @@ public final class PreflightSurvey {
     /** Kept so that a failed write does not repeat the check. Confined to the thread that calls {@link #respond}. */
     private @Nullable Answer lastAnswer;
 
-    public PreflightSurvey(SharedState etcd, Keys keys, AgentRegistry registry, PreflightMonitor monitor, Time time) {
+    public PreflightSurvey(
+            SharedState etcd,
+            Keys keys,
+            AgentRegistry registry,
+            PreflightMonitor monitor,
+            OfflineDefragmenter offline,
+            Time time) {
         this.etcd = etcd;
         this.keys = keys;
         this.registry = registry;
         this.monitor = monitor;
+        this.offline = offline;
 
         this.time = time;
     }
@@ -127,12 +142,13 @@ public final class PreflightSurvey {
                 .map(AgentView::memberId)
                 .filter(pending::contains)
                 .collect(Collectors.toSet());
-        Map<String, Answer> answers = CoordinationException.wrap("Cannot ask the other hosts", () -> collect(asked));
+        Map<String, Answer> answers =
+                CoordinationException.wrap("Cannot ask the other hosts", () -> collect(rollout.kind(), asked));
         return new PreflightForecast(rollout, answers, asked);
     }
 
-    private Map<String, Answer> collect(Set<String> members) throws EtcdException {
-        long request = write(keys.preflightRequest(), "");
+    private Map<String, Answer> collect(RolloutKind kind, Set<String> members) throws EtcdException {
+        long request = write(keys.preflightRequest(), kind == RolloutKind.DEFRAGMENT ? kind.wireName() : "");
         Map<String, Answer> answers = new HashMap<>();
         try {
             Poller.of(time, POLL_INTERVAL).await(time.after(TIMEOUT), () -> {
@@ -162,7 +178,14 @@ public final class PreflightSurvey {
                 return;
             }
             if (lastAnswer == null || lastAnswer.request() != request.modRevision()) {
-                lastAnswer = checkLocalHost(request.modRevision()).orElse(null);
+                lastAnswer = request.value().equals(RolloutKind.DEFRAGMENT.wireName())
+                        ? new Answer(
+                                request.modRevision(),
+                                null,
+                                false,
+                                false,
+                                offline.forecast().name())
+                        : checkLocalHost(request.modRevision()).orElse(null);
             }
             if (lastAnswer != null) {
                 publish(keys.preflightAnswer(member), VersionedJson.write(lastAnswer));
@@ -190,7 +213,8 @@ public final class PreflightSurvey {
                         request,
                         blocker,
                         need == PendingRestart.Need.NOT_REQUIRED,
-                        need == PendingRestart.Need.UNKNOWN));
+                        need == PendingRestart.Need.UNKNOWN,
+                        null));
     }
 
     private Optional<Blocker> findBlocker(PreflightReport report) {

@@ -158,7 +158,15 @@ final class RolloutPlanner {
         List<GateView> gates = checkGates(plan, cluster);
         gates.add(checkNoOtherRollout(node));
         String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
-        return plan.asPlan(Notice.of("Dry run: " + outcome + " Nothing was started."), gates);
+        Notice notice = Notice.of("Dry run: " + outcome + " Nothing was started.");
+        try {
+            boolean defragments = plan.view().kind() == RolloutKind.DEFRAGMENT
+                    && Gate.failed(gates).isEmpty();
+            return plan.asPlan(
+                    defragments ? notice.withDetails(survey.ask(plan.view()).describeMethods()) : notice, gates);
+        } catch (CoordinationException e) {
+            throw new RequestRefusedException(Reason.NOT_READY, e);
+        }
     }
 
     /** Refuses to resume a rolling restart that the preflight of a remaining member would pause again. */

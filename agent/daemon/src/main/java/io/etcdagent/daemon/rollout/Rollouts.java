@@ -21,6 +21,7 @@ import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException.Reason;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
+import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
@@ -96,10 +97,11 @@ public final class Rollouts implements AutoCloseable {
             Operations operations,
             OperationServices services,
             PreflightMonitor preflight,
+            OfflineDefragmenter offline,
             Duration gateTimeout) {
         this.time = host.time();
         this.store = new RolloutStore(services.etcd(), shared, host.keys(), CALL_TIMEOUT, time);
-        this.survey = new PreflightSurvey(shared, host.keys(), registry, preflight, time);
+        this.survey = new PreflightSurvey(shared, host.keys(), registry, preflight, offline, time);
         this.endedRollouts =
                 new EndedRollouts(new AtomicFile(host.stateDirectory().resolve("ended-rollouts")));
         this.localHistory = new RolloutHistory(host.stateDirectory().resolve("rollouts.json"));

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
@@ -15,6 +16,7 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.GateInput;
 import io.etcdagent.daemon.operation.gates.StopGates;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Durations;
@@ -26,6 +28,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -34,8 +37,10 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Defragments the local member. etcd keeps running but is unresponsive in the meantime, so the other members must form
- * a quorum without it. This operation never stops etcd and arms no rescue timer, but it restarts etcd after a crash.
+ * Defragments the local member in the way that its clients feel least; see {@link DefragmentMethod}.
+ *
+ * <p>Offline, this is a restart with one more step while etcd is down. Online, etcd is unresponsive in the meantime, so the other
+ * members must form a quorum without it. No rescue timer is armed then, but etcd is started again if it crashes.
  */
 public final class DefragmentOperation extends Operation {
 
@@ -43,15 +48,29 @@ public final class DefragmentOperation extends Operation {
 
     private static final Duration STATUS_TIMEOUT = Duration.ofSeconds(5);
 
+    /** How long to wait for the gates of a stop, which may fail briefly right after the previous member of a rollout has started. */
+    private static final Duration STOP_GATE_TIMEOUT = Duration.ofSeconds(10);
+
+    private static final Duration STOP_GATE_INTERVAL = Duration.ofSeconds(2);
+
     private final StorageLimits storage;
 
-    public DefragmentOperation(OperationRun run, OperationServices services, StorageLimits storage) {
+    private final OfflineDefragmenter offline;
+
+    private DefragmentMethod method = DefragmentMethod.UNKNOWN;
+
+    public DefragmentOperation(
+            OperationRun run, OperationServices services, StorageLimits storage, OfflineDefragmenter offline) {
         super(run, services);
         this.storage = storage;
+        this.offline = offline;
     }
 
     @Override
     protected List<GateView> checkGates(GateStage stage) {
+        if (stage.recordWritten() && method == DefragmentMethod.OFFLINE) {
+            return offline.checkStop(stage);
+        }
         GateInput input = services.gates().collect(stage);
         List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));
         gates.add(DiskSpaceGate.checkLocalMember(
@@ -62,7 +81,13 @@ public final class DefragmentOperation extends Operation {
 
     @Override
     public OperationResult dryRun() {
-        return skipUnlessRequired().orElseGet(super::dryRun);
+        return skipUnlessRequired().orElseGet(() -> {
+            OperationResult result = super.dryRun();
+            return result.state() == OperationState.SUCCEEDED
+                    ? result.withDetail(offline.choose(GateStage.withoutLock(run))
+                            .describe(run.node().memberName()))
+                    : result;
+        });
     }
 
     /** A member that does not respond is not skipped, so that the gates say what is wrong. */
@@ -90,18 +115,57 @@ public final class DefragmentOperation extends Operation {
         try {
             stop.acquireLock();
             stop.awaitGates();
-            stop.transferLeadership();
-            stop.writeRecord();
-            run.enterPhase(Phase.DEFRAGMENT, "reading the database size and rechecking the gates");
-            MemberStatus initialStatus = readStatus();
-            stop.recheckAndCommit();
-            return verify(
-                    initialStatus, defragment(localEtcd.connection(), run.node().label(), initialStatus, run));
+            method = run.poller(STOP_GATE_INTERVAL)
+                    .poll(
+                            run.time().after(STOP_GATE_TIMEOUT),
+                            () -> offline.choose(stop.lockedStage()),
+                            chosen -> chosen != DefragmentMethod.STOP_REFUSED);
+            return method == DefragmentMethod.OFFLINE ? runOffline() : runOnline();
         } catch (OperationAbortedException e) {
             return run.undo(e);
         } finally {
             stop.releaseLock();
         }
+    }
+
+    private OperationResult runOffline() throws OperationAbortedException, InterruptedException {
+        MemberStatus initialStatus = readStatus();
+        run.updateCheckpoint(OperationCheckpoint::asRestart);
+        Optional<String> failure = stop.stopForRestart();
+        if (failure.isEmpty()) {
+            Duration timeout = initialStatus.fullScanTimeout();
+            run.events()
+                    .enterPhase(
+                            Phase.STOP,
+                            "defragmenting " + FileSize.format(initialStatus.dbSize())
+                                    + " while etcd is stopped (timeout " + Durations.format(timeout) + ")");
+            try {
+                run.callWithHeartbeat("defragment", () -> offline.rewrite(timeout));
+            } catch (IOException e) {
+                failure = Optional.of("The database file was kept, because " + FileErrors.describe(e) + ".");
+            }
+        }
+        OperationResult result = lifecycle.startAndVerify(run, failure.orElse(null));
+        if (result.state() != OperationState.SUCCEEDED) {
+            return result;
+        }
+        DefragmentOutcome outcome = new DefragmentOutcome(initialStatus.dbSize(), readDbSize(), Optional.empty());
+        return result.withNotice(describe(outcome).withDetails(result.notice().details()))
+                .withSpace(outcome.dbSizeChange().orElse(null));
+    }
+
+    private OperationResult runOnline() throws OperationAbortedException, InterruptedException {
+        stop.transferLeadership();
+        stop.writeRecord();
+        run.enterPhase(Phase.DEFRAGMENT, "reading the database size and rechecking the gates");
+        MemberStatus initialStatus = readStatus();
+        stop.recheckAndCommit();
+        return verify(
+                initialStatus, defragment(localEtcd.connection(), run.node().label(), initialStatus, run));
+    }
+
+    private Notice describe(DefragmentOutcome outcome) {
+        return outcome.notice(run.node().label(), localEtcd.spelling()).withDetail(method.describeAfterward());
     }
 
     private MemberStatus readStatus() throws OperationAbortedException {
@@ -158,7 +222,7 @@ public final class DefragmentOperation extends Operation {
         return run.finish(
                 "removing the disruption record",
                 run::removeRecord,
-                OperationResult.of(outcome.state(), outcome.notice(run.node().label(), localEtcd.spelling()))
+                OperationResult.of(outcome.state(), describe(outcome))
                         .withSpace(outcome.dbSizeChange().orElse(null)));
     }
 

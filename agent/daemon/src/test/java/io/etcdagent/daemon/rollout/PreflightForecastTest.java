@@ -34,7 +34,7 @@ class PreflightForecastTest {
 
     @Test
     void toGates_blockedMemberNeedsNoRestart_passesOnlyIfItIsSkipped() {
-        Answer answer = new Answer(1, EXPIRED, true, false);
+        Answer answer = new Answer(1, EXPIRED, true, false, null);
 
         assertEquals(PAUSES, predict(rollout(), answer));
         assertEquals(List.of(), predict(rollout().ifRequired(true), answer));
@@ -42,7 +42,7 @@ class PreflightForecastTest {
 
     @Test
     void toGates_pendingRestartIsUnknown_failsOnlyConditionalRollout() {
-        Answer answer = new Answer(1, null, false, true);
+        Answer answer = new Answer(1, null, false, true, null);
 
         assertEquals(List.of(), predict(rollout(), answer));
         assertEquals(
@@ -54,6 +54,6 @@ class PreflightForecastTest {
     void toGates_kindOfLaterVersion_failsWithoutQuotingIt() {
         assertEquals(
                 List.of("Would pause at e1 and e2: etcd's next start would fail."),
-                predict(rollout(), new Answer(1, new Blocker("LATER", List.of(), false), false, false)));
+                predict(rollout(), new Answer(1, new Blocker("LATER", List.of(), false), false, false, null)));
     }
 }

@@ -160,6 +160,11 @@ public final class SafeFiles {
         onEntry(path, (entry, links) -> Files.createDirectory(entry, attributes));
     }
 
+    /** Creates a hard link. */
+    public static void createLink(Path link, Path existing) throws IOException {
+        onEntry(link, (to, targetLinks) -> onEntry(existing, (from, sourceLinks) -> Files.createLink(to, from)));
+    }
+
     public static void move(Path source, Path target, CopyOption... options) throws IOException {
         onEntry(source, (from, sourceLinks) -> onEntry(target, (to, targetLinks) -> Files.move(from, to, options)));
     }

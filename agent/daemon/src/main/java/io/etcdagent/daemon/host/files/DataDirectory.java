@@ -208,6 +208,14 @@ public final class DataDirectory {
         }
     }
 
+    /** Removes the start inhibitor if it has this owner, and what a crash has left of creating or removing one. */
+    void unblockStartOf(String owner) throws IOException {
+        if (isStartBlockedBy(owner)) {
+            unblockStart();
+        }
+        deleteRecursively(directory.resolve(INHIBITOR + ".new"));
+    }
+
     public boolean isStartBlockedBy(String owner) {
         return hasInhibitor() && exists(inhibitorPath().resolve(owner));
     }
@@ -473,7 +481,7 @@ public final class DataDirectory {
     }
 
     /** Renames durably. An atomic move never falls back to copying. */
-    private static void rename(Path source, Path target) throws IOException {
+    static void rename(Path source, Path target) throws IOException {
         SafeFiles.move(source, target, StandardCopyOption.ATOMIC_MOVE);
         AtomicFile.syncParent(target);
         AtomicFile.syncParent(source);
@@ -481,7 +489,7 @@ public final class DataDirectory {
     }
 
     /** Durably creates a directory and its missing parents, with the mode that etcd expects. */
-    private static void createDirectory(Path path) throws IOException {
+    static void createDirectory(Path path) throws IOException {
         if (!Files.isDirectory(path)) {
             createDirectory(AtomicFile.requireParent(path));
             SafeFiles.createDirectory(

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -8,7 +9,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Stream;
-import picocli.CommandLine.Command;
 
 /**
  * etcd's tool for data files: etcdutl, which was added in etcd 3.5 and is required as of 3.6, or else etcdctl.

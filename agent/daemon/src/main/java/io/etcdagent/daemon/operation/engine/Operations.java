@@ -652,7 +652,9 @@ public final class Operations implements AutoCloseable {
     }
 
     private static boolean affectsDependents(OperationRequest request) {
-        return !request.dryRun() && (request.kind().stopsEtcd() || request.kind() == OperationKind.START);
+        OperationKind kind = request.kind();
+        return !request.dryRun()
+                && (kind.stopsEtcd() || kind == OperationKind.START || kind == OperationKind.DEFRAGMENT);
     }
 
     /** Returns false if a later operation, or crash recovery, has yet to bring the member back. */
@@ -881,7 +883,7 @@ public final class Operations implements AutoCloseable {
 
     /**
      * Returns whether to start etcd if the agent exits during the operation. A stop that must remain
-     * in effect is left to the next agent process, and a defragmentation never stops etcd.
+     * in effect is left to the next agent process, and an online defragmentation has not stopped etcd.
      */
     private static boolean shouldStartEtcdOnShutdown(OperationView view) {
         OperationKind kind = view.kind();

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
@@ -36,6 +37,7 @@ public final class LocalEtcd {
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
     private final Supplier<ClusterView> latestView;
+    private final Optional<DatabaseSwap> databaseSwap;
     private final String host;
 
     public LocalEtcd(
@@ -50,6 +52,7 @@ public final class LocalEtcd {
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node,
             Supplier<ClusterView> latestView,
+            Optional<DatabaseSwap> databaseSwap,
             String host) {
         this.unit = unit;
         this.connections = connections;
@@ -62,6 +65,7 @@ public final class LocalEtcd {
         this.configuredMember = configuredMember;
         this.node = node;
         this.latestView = latestView;
+        this.databaseSwap = databaseSwap;
         this.host = host;
     }
 
@@ -177,6 +181,11 @@ public final class LocalEtcd {
     /** Returns the cluster as of the latest health check. Does not block. */
     public ClusterView latestView() {
         return latestView.get();
+    }
+
+    /** Returns the means to replace the database file, or empty if the data directory is unknown. */
+    public Optional<DatabaseSwap> databaseSwap() {
+        return databaseSwap;
     }
 
     /** Returns the name of this host. */

@@ -140,6 +140,11 @@ public record OperationCheckpoint(
         return toBuilder().previous(null).phase(newPhase).build();
     }
 
+    /** Returns the checkpoint of a defragmentation that stops etcd, which crash recovery and the other agents treat as a restart. */
+    public OperationCheckpoint asRestart() {
+        return toBuilder().kind(OperationKind.RESTART).build();
+    }
+
     /** Ends the operation. The state and the outcome change together, so that a crash cannot separate them. */
     public OperationCheckpoint end(OperationState finalState, OperationOutcome finalOutcome) {
         return toBuilder()

@@ -46,6 +46,7 @@ import io.etcdagent.daemon.restart.UpgradeCheck;
 import io.etcdagent.daemon.restore.RestoreServices;
 import io.etcdagent.daemon.restore.RestoredData;
 import io.etcdagent.daemon.restore.Uploads;
+import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.daemon.space.StorageLimits;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeStagingEtcd;
@@ -94,6 +95,7 @@ public final class TestEngine {
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE),
                 () -> ClusterFixture.of(3).cluster(),
+                Optional.empty(),
                 EngineFixture.NODE.host());
         this.coordination = new Coordination(
                 new RestartLock(
@@ -207,7 +209,8 @@ public final class TestEngine {
                 () -> false,
                 replacement,
                 new RestoreServices(replacement, restoredData, new Uploads(Path.of("/nonexistent"), time)),
-                storage);
+                storage,
+                new OfflineDefragmenter(services(), NO_TOOL));
     }
 
     Operations newOperations(Path historyDirectory) {

@@ -1,0 +1,85 @@
+package io.etcdagent.daemon.host.files;
+
+import io.etcdagent.datadir.MemberFiles;
+import io.etcdagent.datadir.files.CurrentUser;
+import io.etcdagent.datadir.files.PinnedPath;
+import io.etcdagent.datadir.files.SafeFiles;
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+
+/**
+ * Replaces the database file of a stopped etcd with a rewritten one.
+ *
+ * <p>Another program may start etcd at any time. If its file is replaced after it has opened it, etcd writes to a deleted file,
+ * and cannot start again. The rewriting tool therefore gets a hard link in a directory of its own, and replaces only that link.
+ * The result is renamed into place while the start inhibitor keeps any etcd from opening the file.
+ *
+ * <p>Invariant: the data directory has a complete database at all times. Thread-safe, because the agent's shutdown starts etcd.
+ */
+public final class DatabaseSwap {
+
+    /** The name of the staging directory, and the owner of the start inhibitor. */
+    private static final String NAME = "defragmented-by-etcd-agent";
+
+    /** Decides whether the result may be installed. No etcd can open the database from the call until the rename. */
+    public interface Precondition {
+        void require(Path current, Path result) throws IOException;
+    }
+
+    private final DataDirectory data;
+    private final Path staging;
+
+    public DatabaseSwap(DataDirectory data) {
+        this.data = data;
+        this.staging = data.path().resolve(NAME);
+    }
+
+    /** Checks that a file which this process creates could take the database's place. Changes nothing. */
+    public void checkPossible() throws IOException {
+        data.checkReplaceable();
+        Path database = MemberFiles.databaseFile(data.path());
+        if (!SafeFiles.readAttributes(database, "unix:uid").get("uid").equals(CurrentUser.effectiveUid())) {
+            throw new IOException(database + " belongs to another user");
+        }
+        if (data.startBlockReason().isPresent()) {
+            throw new IOException(data.inhibitorPath() + " keeps etcd from starting");
+        }
+    }
+
+    /** Returns a data directory for the tool, which has only a link to the database. The caller must close the result. */
+    public synchronized PinnedPath stage() throws IOException {
+        discard();
+        Path link = MemberFiles.databaseFile(staging);
+        DataDirectory.createDirectory(AtomicFile.requireParent(link));
+        SafeFiles.createLink(link, MemberFiles.databaseFile(data.path()));
+        return PinnedPath.ofPrivateDirectory(staging);
+    }
+
+    /** Installs the tool's result. The caller must then call {@link #discard}, also after a failure. */
+    public synchronized void install(Precondition precondition) throws IOException {
+        Path current = MemberFiles.databaseFile(data.path());
+        Path result = MemberFiles.databaseFile(staging);
+        if (Files.isSameFile(current, result)) {
+            throw new IOException("the tool has written no new file");
+        }
+        try (FileChannel channel = MemberFiles.open(result)) {
+            channel.force(true);
+        }
+        checkPossible();
+        data.blockStart(NAME, "The agent is replacing the database after a defragmentation.");
+        precondition.require(current, result);
+        DataDirectory.rename(result, current);
+    }
+
+    /** Lets etcd start, and deletes what is staged. Also cleans up after a crash. Does nothing if there is no swap. */
+    public synchronized void discard() throws IOException {
+        try {
+            // This comes first, because it frees a disk that the tool has filled.
+            SafeFiles.deleteRecursively(staging);
+        } finally {
+            data.unblockStartOf(NAME);
+        }
+    }
+}

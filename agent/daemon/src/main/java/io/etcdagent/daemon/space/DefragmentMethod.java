@@ -1,0 +1,37 @@
+package io.etcdagent.daemon.space;
+
+/**
+ * How a member is defragmented, and why. A stopped member closes its connections, so its clients go elsewhere at once. One that
+ * defragments online stays connected and answers nothing, so requests fail and leases expire.
+ */
+public enum DefragmentMethod {
+    OFFLINE("so that clients use the other members"),
+    SMALL_DATABASE("the database is small"),
+    NO_SPARE_VOTER("there are fewer than three voters"),
+    UNMANAGED("the agent cannot stop etcd"),
+    NO_TOOL("no usable etcdutl is installed"),
+    FILE_NOT_REPLACEABLE("the agent cannot replace the database file"),
+    PENDING_CHANGES("a restart could apply pending changes"),
+    STOP_REFUSED("the gates do not allow a stop"),
+    /** The member's agent has not told its method, as that of 0.5.0 does not. */
+    UNKNOWN("the agent has not said that it can stop etcd");
+
+    private final String reason;
+
+    DefragmentMethod(String reason) {
+        this.reason = reason;
+    }
+
+    /** Returns a sentence about the members with these names. */
+    public String describe(String names) {
+        return this == OFFLINE
+                ? "etcd is stopped meanwhile on " + names + ", " + reason + "."
+                : "etcd stays online on " + names + ", because " + reason + ". Its clients wait meanwhile.";
+    }
+
+    String describeAfterward() {
+        return this == OFFLINE
+                ? "It was stopped meanwhile, so that clients used the other members."
+                : "It stayed online, because " + reason + ". Its clients had to wait.";
+    }
+}
