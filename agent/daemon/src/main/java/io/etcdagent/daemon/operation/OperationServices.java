@@ -65,7 +65,8 @@ public record OperationServices(
                 cluster.identity()::configuredMember,
                 cluster.identity()::node,
                 cluster::latestView,
-                host.dataDirectory().map(DatabaseSwap::new),
+                host.dataDirectory()
+                        .map(data -> new DatabaseSwap(data, host.time().mutex())),
                 host.name());
         ClusterObserver observer = cluster.access().health()::refreshOrUnknown;
         EtcdFailover etcd = cluster.access().coordinationClient();

@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.host.files;
 
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.datadir.files.PinnedPath;
 import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -28,11 +30,17 @@ public final class DatabaseSwap {
         void require(Path current, Path result) throws IOException;
     }
 
+    private interface Change {
+        void run() throws IOException;
+    }
+
     private final DataDirectory data;
     private final Path staging;
+    private final Time.Mutex mutex;
 
-    public DatabaseSwap(DataDirectory data) {
+    public DatabaseSwap(DataDirectory data, Time.Mutex mutex) {
         this.data = data;
+        this.mutex = mutex;
         this.staging = data.path().resolve(NAME);
     }
 
@@ -49,37 +57,57 @@ public final class DatabaseSwap {
     }
 
     /** Returns a data directory for the tool, which has only a link to the database. The caller must close the result. */
-    public synchronized PinnedPath stage() throws IOException {
-        discard();
-        Path link = MemberFiles.databaseFile(staging);
-        DataDirectory.createDirectory(AtomicFile.requireParent(link));
-        SafeFiles.createLink(link, MemberFiles.databaseFile(data.path()));
+    public PinnedPath stage() throws IOException {
+        runExclusively(() -> {
+            discard();
+            Path link = MemberFiles.databaseFile(staging);
+            DataDirectory.createDirectory(AtomicFile.requireParent(link));
+            SafeFiles.createLink(link, MemberFiles.databaseFile(data.path()));
+        });
         return PinnedPath.ofPrivateDirectory(staging);
     }
 
     /** Installs the tool's result. The caller must then call {@link #discard}, also after a failure. */
-    public synchronized void install(Precondition precondition) throws IOException {
-        Path current = MemberFiles.databaseFile(data.path());
-        Path result = MemberFiles.databaseFile(staging);
-        if (Files.isSameFile(current, result)) {
-            throw new IOException("the tool has written no new file");
-        }
-        try (FileChannel channel = MemberFiles.open(result)) {
-            channel.force(true);
-        }
-        checkPossible();
-        data.blockStart(NAME, "The agent is replacing the database after a defragmentation.");
-        precondition.require(current, result);
-        DataDirectory.rename(result, current);
+    public void install(Precondition precondition) throws IOException {
+        runExclusively(() -> {
+            Path current = MemberFiles.databaseFile(data.path());
+            Path result = MemberFiles.databaseFile(staging);
+            if (Files.isSameFile(current, result)) {
+                throw new IOException("the tool has written no new file");
+            }
+            try (FileChannel channel = MemberFiles.open(result)) {
+                channel.force(true);
+            }
+            checkPossible();
+            data.blockStart(NAME, "The agent is replacing the database after a defragmentation.");
+            precondition.require(current, result);
+            DataDirectory.rename(result, current);
+        });
     }
 
     /** Lets etcd start, and deletes what is staged. Also cleans up after a crash. Does nothing if there is no swap. */
-    public synchronized void discard() throws IOException {
+    public void discard() throws IOException {
+        runExclusively(() -> {
+            try {
+                // This comes first, because it frees a disk that the tool has filled.
+                SafeFiles.deleteRecursively(staging);
+            } finally {
+                data.unblockStartOf(NAME);
+            }
+        });
+    }
+
+    private void runExclusively(Change change) throws IOException {
         try {
-            // This comes first, because it frees a disk that the tool has filled.
-            SafeFiles.deleteRecursively(staging);
-        } finally {
-            data.unblockStartOf(NAME);
+            mutex.run(() -> {
+                try {
+                    change.run();
+                } catch (IOException e) {
+                    throw new UncheckedIOException(e);
+                }
+            });
+        } catch (UncheckedIOException e) {
+            throw e.getCause();
         }
     }
 }
