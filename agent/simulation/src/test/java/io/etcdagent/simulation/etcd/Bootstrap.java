@@ -61,7 +61,6 @@ public final class Bootstrap {
 
     /** Reads or creates the data. etcd ignores all {@code initial-*} settings if it has a WAL. */
     EtcdData loadData() throws StartFailedException {
-        checkDirectory();
         Optional<EtcdData> stored = store.read();
         if (stored.isEmpty()) {
             store.createEmptyDatabase();
@@ -74,7 +73,7 @@ public final class Bootstrap {
         return settings.forceNewCluster() ? removeOtherMembers(data) : data;
     }
 
-    private void checkDirectory() throws StartFailedException {
+    void checkDirectory() throws StartFailedException {
         switch (store.condition()) {
             case USABLE -> {}
             case BLOCKED ->

@@ -1,6 +1,7 @@
 package io.etcdagent.simulation.etcd;
 
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 
 /** The data directory of a simulated etcd process. */
 public interface DataStore {
@@ -21,6 +22,16 @@ public interface DataStore {
     /** Returns the free space of the volume in bytes. */
     default long freeBytes() {
         return Long.MAX_VALUE;
+    }
+
+    /**
+     * Opens the database file, unless this process has done so already, and tries to lock it.
+     *
+     * @param running returns whether this process still runs
+     * @return false if another process has the lock
+     */
+    default boolean tryLockDatabase(BooleanSupplier running) {
+        return true;
     }
 
     /** Returns the data, or empty if the directory has no WAL. */

@@ -144,7 +144,11 @@ public record EtcdData(ClusterId clusterId, MemberId memberId, long term, LogEnt
     }
 
     public EtcdData defragmented() {
-        return new EtcdData(clusterId, memberId, term, log, applied, dbSizeInUse());
+        return withDbSize(dbSizeInUse());
+    }
+
+    public EtcdData withDbSize(long bytes) {
+        return new EtcdData(clusterId, memberId, term, log, applied, bytes);
     }
 
     @Override

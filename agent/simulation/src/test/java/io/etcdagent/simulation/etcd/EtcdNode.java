@@ -30,6 +30,8 @@ public final class EtcdNode {
 
     private static final int SIGKILL = 9;
 
+    private static final Duration MAX_LOCK_RETRY_DELAY = Duration.ofSeconds(1);
+
     /** The state of an etcd process. */
     public enum Phase {
         DOWN,
@@ -58,6 +60,7 @@ public final class EtcdNode {
     private int epoch;
     private int startCount;
     private int snapshotsInFlight;
+    private boolean awaitingLock;
     private int exitStatus;
     private Optional<EtcdExit> exit = Optional.empty();
 
@@ -115,13 +118,17 @@ public final class EtcdNode {
     public void start() {
         if (phase == Phase.DOWN) {
             beginInvocation();
-            schedule(scheduler.randomLogDuration(MAX_BOOT_TIME), () -> {
-                boot(scheduler.nanos());
-                if (isListening()) {
-                    raft.onListening(this);
-                }
-            });
+            bootAfter(MAX_BOOT_TIME);
         }
+    }
+
+    private void bootAfter(Duration maxDelay) {
+        schedule(scheduler.randomLogDuration(maxDelay), () -> {
+            boot(scheduler.nanos());
+            if (isListening()) {
+                raft.onListening(this);
+            }
+        });
     }
 
     /** Starts etcd without delay, as if it had been running for a long time. The caller must elect a leader. */
@@ -224,6 +231,11 @@ public final class EtcdNode {
         return data != null;
     }
 
+    /** Returns whether etcd has opened its ports and its database, and answers nothing until another process unlocks that. */
+    public boolean isAwaitingLock() {
+        return awaitingLock;
+    }
+
     /** Returns whether the member has joined its cluster and serves clients. */
     public boolean isReady() {
         return phase == Phase.READY;
@@ -248,8 +260,17 @@ public final class EtcdNode {
     private void boot(long nowNanos) {
         Bootstrap bootstrap = new Bootstrap(this, current.settings(), current.store(), network);
         try {
-            bootstrap.bindPeerPort();
-            log.info("starting an etcd server");
+            if (!awaitingLock) {
+                bootstrap.bindPeerPort();
+                log.info("starting an etcd server");
+                bootstrap.checkDirectory();
+            }
+            int bootEpoch = epoch;
+            awaitingLock = !current.store().tryLockDatabase(() -> epoch == bootEpoch);
+            if (awaitingLock) {
+                bootAfter(MAX_LOCK_RETRY_DELAY);
+                return;
+            }
             EtcdData loaded = bootstrap.loadData();
             log.raftStarted(loaded);
             log.info("starting etcd server");
@@ -274,6 +295,7 @@ public final class EtcdNode {
     private void terminate(int status) {
         transition(Phase.DOWN);
         exitStatus = status;
+        awaitingLock = false;
         data = null;
         flushedEntry = null;
         leader = null;

@@ -114,7 +114,11 @@ public final class SimulatedEtcd {
                 }
                 scheduler.sleep(PORT_LATENCY, "probe", url);
                 boolean open = network.findPeerListener(url).isPresent()
-                        || network.findClientListener(url).isPresent();
+                        || network.findClientListener(url).isPresent()
+                        || network.nodes().stream()
+                                .anyMatch(node -> node.isAwaitingLock()
+                                        && (node.settings().peerUrl().equals(url)
+                                                || node.endpoint().equals(url)));
                 return open ? PortState.OPEN : PortState.REFUSED;
             }
 

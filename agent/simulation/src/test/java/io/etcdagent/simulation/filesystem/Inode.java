@@ -9,6 +9,7 @@ import java.util.Random;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.function.BiConsumer;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /** A file or a directory. A process that has a file open keeps using it after it has been renamed or deleted. */
@@ -21,6 +22,10 @@ public final class Inode {
     private Content content = Content.EMPTY;
     private Content syncedContent = Content.EMPTY;
     private Instant modifiedAt;
+    private boolean foreign;
+
+    /** Whether the process that has last locked this file still has it open. */
+    private BooleanSupplier locked = () -> false;
 
     Inode(Volume volume, boolean directory) {
         this.volume = volume;
@@ -41,6 +46,28 @@ public final class Inode {
         return content;
     }
 
+    /** Gives this file to a user other than the agent's. */
+    public void giveToOtherUser() {
+        foreign = true;
+    }
+
+    boolean belongsToOtherUser() {
+        return foreign;
+    }
+
+    /**
+     * Takes the exclusive lock of flock(2), unless another process has it. The lock belongs to the file, not to one of its names.
+     *
+     * @param open returns whether the caller still has the file open
+     */
+    public boolean tryLock(BooleanSupplier open) {
+        if (locked.getAsBoolean()) {
+            return false;
+        }
+        locked = open;
+        return true;
+    }
+
     long number() {
         return number;
     }
@@ -53,7 +80,7 @@ public final class Inode {
         modifiedAt = time;
     }
 
-    Collection<String> names() {
+    public Collection<String> names() {
         return entries.keySet();
     }
 
@@ -115,13 +142,18 @@ public final class Inode {
         return inode;
     }
 
+    /** Gives a file a further name in this directory. Like any new entry, it is not durable at once. */
+    void createLink(String name, Inode file) {
+        volume.log(List.of(this), link(name, file));
+    }
+
     /** Deletes an entry of this directory with everything below it. */
     public void delete(String name) {
         volume.log(List.of(this), link(name, null));
     }
 
     /** Moves an entry of this directory atomically. */
-    void rename(String name, Inode targetDirectory, String targetName) {
+    public void rename(String name, Inode targetDirectory, String targetName) {
         Inode inode = entries.get(name);
         Runnable restoreSource = link(name, null);
         Runnable restoreTarget = targetDirectory.link(targetName, inode);

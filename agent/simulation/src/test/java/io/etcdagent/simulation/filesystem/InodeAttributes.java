@@ -1,5 +1,8 @@
 package io.etcdagent.simulation.filesystem;
 
+import io.etcdagent.datadir.files.CurrentUser;
+import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.file.attribute.BasicFileAttributeView;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.FileOwnerAttributeView;
@@ -15,13 +18,24 @@ import org.jspecify.annotations.Nullable;
 /** The attributes of an inode. It has only one timestamp, and is private to the user that runs the agent. */
 record InodeAttributes(Inode inode) implements PosixFileAttributes, BasicFileAttributeView, FileOwnerAttributeView {
 
+    private static final int AGENT_UID = readUid();
+
+    private static int readUid() {
+        try {
+            return CurrentUser.effectiveUid();
+        } catch (IOException e) {
+            throw new UncheckedIOException(e);
+        }
+    }
+
     /** Returns an attribute of the {@code unix} view. */
     Object get(String attribute) {
         return switch (attribute) {
             case "dev" -> inode.volume().device();
             case "ino" -> inode.number();
             case "size" -> size();
-            case "uid", "gid", "mode" -> 0;
+            case "uid" -> inode.belongsToOtherUser() ? AGENT_UID + 1 : AGENT_UID;
+            case "gid", "mode" -> 0;
             case "ctime", "lastModifiedTime" -> lastModifiedTime();
             default -> throw new UnsupportedOperationException("the attribute " + attribute + " is not simulated");
         };

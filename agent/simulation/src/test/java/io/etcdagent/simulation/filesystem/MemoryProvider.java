@@ -157,6 +157,19 @@ final class MemoryProvider extends FileSystemProvider {
     }
 
     @Override
+    public void createLink(Path link, Path existing) throws IOException {
+        Inode parent = prepareCreation(link);
+        Inode file = require(existing);
+        if (file.isDirectory() || file.volume() != parent.volume()) {
+            throw new FileSystemException(
+                    link.toString(),
+                    existing.toString(),
+                    file.isDirectory() ? "Operation not permitted" : "Invalid cross-device link");
+        }
+        parent.createLink(nameOf(link), file);
+    }
+
+    @Override
     public void delete(Path path) throws IOException {
         listener.beforeChange("delete", path);
         if (!require(path).names().isEmpty()) {
@@ -225,7 +238,7 @@ final class MemoryProvider extends FileSystemProvider {
         return values;
     }
 
-    /** There are no links. The file that stands for {@code /proc/PID/exe} leads to itself. */
+    /** There are no symbolic links. The file that stands for {@code /proc/PID/exe} leads to itself. */
     @Override
     public Path readSymbolicLink(Path link) throws IOException {
         require(link);

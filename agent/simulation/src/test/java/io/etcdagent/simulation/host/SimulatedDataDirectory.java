@@ -1,5 +1,6 @@
 package io.etcdagent.simulation.host;
 
+import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.simulation.etcd.DataStore;
 import io.etcdagent.simulation.etcd.EtcdData;
 import io.etcdagent.simulation.etcd.EtcdFiles;
@@ -8,6 +9,7 @@ import io.etcdagent.simulation.etcd.EtcdFiles.Kind;
 import io.etcdagent.simulation.filesystem.Content;
 import io.etcdagent.simulation.filesystem.Inode;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -24,6 +26,9 @@ final class SimulatedDataDirectory implements DataStore {
     private final String databaseFile;
     private @Nullable OpenFiles openFiles;
 
+    /** The database file that etcd has found at its start. It may still be waiting for the lock. */
+    private @Nullable Inode openDatabase;
+
     SimulatedDataDirectory(SimulatedDisk disk, String directory) {
         this.disk = disk;
         this.directory = directory;
@@ -34,6 +39,20 @@ final class SimulatedDataDirectory implements DataStore {
     /** Must be called before each start of etcd. */
     void closeFiles() {
         openFiles = null;
+        openDatabase = null;
+    }
+
+    @Override
+    public boolean tryLockDatabase(BooleanSupplier running) {
+        if (openDatabase == null) {
+            openDatabase = disk.find(databaseFile).orElse(null);
+        }
+        return openDatabase == null || openDatabase.tryLock(running);
+    }
+
+    /** Returns whether the database file that etcd has opened last is no longer the one in the directory. */
+    boolean isDatabaseReplaced() {
+        return openDatabase != null && disk.find(databaseFile).orElse(null) != openDatabase;
     }
 
     /** Returns whether the agent's start inhibitor is in place. */
@@ -60,7 +79,9 @@ final class SimulatedDataDirectory implements DataStore {
 
     @Override
     public Optional<EtcdData> read() {
-        return dataIn(walFile);
+        // An offline defragmentation shrinks the database without writing to the WAL.
+        long size = dataIn(databaseFile).map(EtcdData::dbSize).orElse(Long.MAX_VALUE);
+        return dataIn(walFile).map(data -> size < data.dbSize() ? data.withDbSize(size) : data);
     }
 
     private Optional<EtcdData> dataIn(String path) {
@@ -72,11 +93,13 @@ final class SimulatedDataDirectory implements DataStore {
     @Override
     public void write(EtcdData data) {
         if (openFiles == null) {
-            writeDatabase(data);
+            if (openDatabase == null) {
+                writeDatabase(data);
+                openDatabase = disk.find(databaseFile).orElseThrow();
+            }
             disk.write(directory + "/member/wal/" + EtcdFiles.FIRST_SEGMENT, new EtcdFile(Kind.WAL_HEADER, data));
             disk.write(walFile, Content.EMPTY);
-            openFiles = new OpenFiles(
-                    disk.find(walFile).orElseThrow(), disk.find(databaseFile).orElseThrow());
+            openFiles = new OpenFiles(disk.find(walFile).orElseThrow(), openDatabase);
         }
         openFiles.wal().write(new EtcdFile(Kind.WAL_ENTRIES, data)).sync();
         openFiles.database().write(new EtcdFile(Kind.DATABASE, data)).sync();

@@ -37,6 +37,7 @@ public final class SimulatedPrograms extends TrustingLauncher {
     private final SimulatedDisk disk;
     private final Supplier<NodeSettings> installedSettings;
     private final List<StagingProcess> processes = new ArrayList<>();
+    private final SimulatedDefragmentTool defragmentTool;
 
     SimulatedPrograms(
             Scheduler scheduler,
@@ -49,12 +50,18 @@ public final class SimulatedPrograms extends TrustingLauncher {
         this.host = host;
         this.disk = disk;
         this.installedSettings = installedSettings;
+        defragmentTool = new SimulatedDefragmentTool(scheduler, disk);
+    }
+
+    public SimulatedDefragmentTool defragmentTool() {
+        return defragmentTool;
     }
 
     /** Kills the agent's child processes, as systemd does when the agent exits. */
     void killAll() {
         processes.forEach(StagingProcess::kill);
         processes.clear();
+        defragmentTool.kill();
     }
 
     public boolean isStagingEtcdRunning() {
@@ -79,6 +86,10 @@ public final class SimulatedPrograms extends TrustingLauncher {
         }
         if (argv.contains("defrag")) {
             SimulatedDataDirectory target = new SimulatedDataDirectory(disk, option(argv, "data-dir"));
+            if (target.read().isEmpty()) {
+                return defragmentTool.run(option(argv, "data-dir"), command.timeout());
+            }
+            // This is the staged data of a restore, which no other process can open.
             target.write(target.read().orElseThrow().defragmented());
             return new Command.Result(0, "", "");
         }

@@ -372,6 +372,11 @@ public final class SimulatedUnit implements EtcdUnit {
         return dataDirectory.isBlocked();
     }
 
+    /** Returns whether etcd runs on a database file that has been replaced, so that its next start would lack the later writes. */
+    public boolean usesReplacedDatabase() {
+        return node.phase() != Phase.DOWN && dataDirectory.isDatabaseReplaced();
+    }
+
     Optional<EtcdData> storedData() {
         return dataDirectory.read();
     }

@@ -79,6 +79,7 @@ class SafetyRulesTest {
         ABSENT_VOTERS,
         EMPTY_DIRECTORY,
         LARGE_DATABASE,
+        EARLY_START,
         LEARNER,
         CLONE,
         UNRECOGNIZED_CLONE,
@@ -123,6 +124,7 @@ class SafetyRulesTest {
                 case ABSENT_VOTERS -> RebuildSimulationTest::absentVotersScenario;
                 case EMPTY_DIRECTORY -> UnusualMemberSimulationTest::emptyDirectoryScenario;
                 case LARGE_DATABASE -> UnusualMemberSimulationTest::largeDatabaseScenario;
+                case EARLY_START -> OfflineDefragmentationSimulationTest::earlyStartScenario;
                 case LEARNER -> UnusualMemberSimulationTest::learnerScenario;
                 case CLONE -> CloneSimulationTest::ownAddressScenario;
                 case UNRECOGNIZED_CLONE -> CloneSimulationTest::unrecognizedScenario;
@@ -227,9 +229,9 @@ class SafetyRulesTest {
                     "the stop phase is checkpointed before the recheck",
                     Simulation.AGENTS,
                     new Mutation(
-                            "restart/RestartOperation",
-                            "run.enterPhase(Phase.STOP, \"stopping etcd\"); stop.recheckAndCommit();",
-                            "stop.recheckAndCommit(); run.enterPhase(Phase.STOP, \"stopping etcd\");")),
+                            "operation/SafeStop",
+                            "run.enterPhase(Phase.STOP, \"stopping etcd\"); recheckAndCommit();",
+                            "recheckAndCommit(); run.enterPhase(Phase.STOP, \"stopping etcd\");")),
             new Rule(
                     "the rescue timer is not renewed while starts are refused",
                     Simulation.RARE_FAULTS,
@@ -602,6 +604,10 @@ class SafetyRulesTest {
                             "space/DefragmentOperation",
                             "storage.localFree().get()",
                             "java.util.OptionalLong.of(Long.MAX_VALUE)")),
+            new Rule(
+                    "the database is replaced only while etcd is stopped",
+                    Simulation.EARLY_START,
+                    new Mutation("host/files/DatabaseSwap", "precondition.require(current, result);", "")),
             new Rule(
                     "a restarted learner passes the start gates",
                     Simulation.LEARNER,
