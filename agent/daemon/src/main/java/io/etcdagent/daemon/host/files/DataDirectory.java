@@ -212,8 +212,9 @@ public final class DataDirectory {
     void unblockStartOf(String owner) throws IOException {
         if (isStartBlockedBy(owner)) {
             unblockStart();
+            AtomicFile.syncParent(inhibitorPath());
         }
-        deleteRecursively(directory.resolve(INHIBITOR + ".new"));
+        deleteDurably(directory.resolve(INHIBITOR + ".new"));
     }
 
     public boolean isStartBlockedBy(String owner) {
@@ -486,6 +487,14 @@ public final class DataDirectory {
         AtomicFile.syncParent(target);
         AtomicFile.syncParent(source);
         log.debug("Moved {} to {}", source, target);
+    }
+
+    /** Deletes a tree, if it exists, so that a power failure does not bring it back. */
+    static void deleteDurably(Path path) throws IOException {
+        if (exists(path)) {
+            deleteRecursively(path);
+            AtomicFile.syncParent(path);
+        }
     }
 
     /** Durably creates a directory and its missing parents, with the mode that etcd expects. */

@@ -90,7 +90,7 @@ public final class DatabaseSwap {
         runExclusively(() -> {
             try {
                 // This comes first, because it frees a disk that the tool has filled.
-                SafeFiles.deleteRecursively(staging);
+                DataDirectory.deleteDurably(staging);
             } finally {
                 data.unblockStartOf(NAME);
             }
