@@ -68,6 +68,17 @@ class MemoryFileSystemTest {
     }
 
     @Test
+    void createLink_sharesContentUntilOneNameIsReplaced() throws IOException {
+        Path file = Files.writeString(newFileSystem().getPath("/file"), "old");
+        Path link = Files.createLink(file.resolveSibling("link"), file);
+
+        Files.writeString(link, "shared");
+        new AtomicFile(link).write("new");
+
+        assertEquals("shared", Files.readString(file));
+    }
+
+    @Test
     void fullVolume_rejectsWritesButAllowsRenames() throws IOException {
         MemoryFileSystem fileSystem = newFileSystem();
         Path file = Files.writeString(fileSystem.getPath("/file"), "old");

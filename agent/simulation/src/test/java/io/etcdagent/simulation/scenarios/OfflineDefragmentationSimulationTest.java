@@ -232,7 +232,7 @@ class OfflineDefragmentationSimulationTest {
             runUntilToolCopies(cluster, host);
 
             host.reboot();
-cluster.assertEndsClean();
+            cluster.assertEndsClean();
 
             assertEquals(OperationState.FAILED, cluster.awaitResult(host).state());
         });
