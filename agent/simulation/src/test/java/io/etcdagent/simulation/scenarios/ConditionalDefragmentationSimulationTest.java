@@ -43,9 +43,10 @@ class ConditionalDefragmentationSimulationTest {
         assertTrue(fixture.clients.writeLiveData(liveBytes).isPresent());
         fragment(fixture, historyBytes);
         scheduler.addInvariant(
-                "at most one member is defragmenting",
+                "at most one member is defragmenting or stopped",
                 () -> fixture.hosts.stream()
-                                .filter(host -> fixture.node(host).isDefragmenting())
+                                .filter(host -> fixture.node(host).isDefragmenting()
+                                        || host.unit().isDownAfterStop())
                                 .count()
                         <= 1);
         return fixture;
@@ -106,6 +107,10 @@ class ConditionalDefragmentationSimulationTest {
     private static void fireAllTimers(Scheduler scheduler, Duration maxDelay) throws Exception {
         RepairFixture fixture = cluster(scheduler, 100 * MIB, 300 * MIB);
         assertEquals(3, fragmentedMembers(fixture));
+        // A member without the tool is defragmented online, so both methods occur.
+        fixture.hosts.stream()
+                .filter(host -> fixture.random.nextBoolean())
+                .forEach(host -> host.disk().delete("/usr/bin", "etcdutl"));
         List<RolloutState> results = new ArrayList<>();
         for (SimulatedHost host : fixture.hosts) {
             host.newUserProcess().start("timer", () -> {

@@ -77,13 +77,13 @@ final class DefragmentationSchedule {
         }
         String id = fixture.submit(host, SimulatedDefragmentations.REQUEST).orElseThrow();
         disturbRepeatedly(host);
+        fixture.settle();
         statistics.record("disturbed run: "
                 + readResult(host, id)
                         .map(result -> cluster.checkResult(host, result).state().name())
                         .orElse("forgotten"));
         statistics.record(cluster.wasReplaced(host) ? "file: replaced" : "file: kept");
 
-        fixture.settle();
         fixture.submit(host, SimulatedDefragmentations.REQUEST).orElseThrow();
         OperationView result = cluster.awaitResult(host);
         assertEquals(OperationState.SUCCEEDED, result.state(), result::toString);
