@@ -22,7 +22,7 @@ The installation scenario always runs first.
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
                    procedures, advice, incidents, evidence, causes, quiet, large_database, packages, ansible, remote,
-                   restore, maintenance, disturbances, history, runbook, release or platforms; needs the Debian layout
+                   restore, maintenance, disturbances, defragment, history, runbook, release or platforms; needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image, or 3.6 for kubeadm
   --layout NAME    set up etcd like Debian's package (debian, the default), like Kubespray (kubespray), or as a
@@ -63,6 +63,7 @@ all_scenarios() {
     scenarios_in power_cuts.sh
     scenarios_in security.sh
     scenarios_in large_database.sh
+    scenarios_in defragment.sh
     scenarios_in advice.sh
     scenarios_in incidents.sh
     scenarios_in evidence.sh
@@ -182,14 +183,14 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray|kubeadm) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|causes|quiet|packages|ansible|remote|restore|maintenance|disturbances|history|runbook|release|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|causes|quiet|packages|ansible|remote|restore|maintenance|disturbances|defragment|history|runbook|release|platforms) ]] || { usage >&2; exit 2; }
     if [ "$layout" = kubeadm ]; then version=${version:-3.6}; else version=${version:-3.4}; fi
     failures=0
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
     [[ ${selected[*]} != *@(incident_|evidence_|cause_|guard_quorum_|rate_limit)* ]] || require nft strace
-    [[ ${selected[*]} != *power_cuts_* ]] || { require mkfs.ext4 && host_disks=ext4; }
+    [[ ${selected[*]} != *@(power_cuts_|survives_full_disk)* ]] || { require mkfs.ext4 && host_disks=ext4; }
     [[ ${selected[*]} != *patroni_* ]] || host_packages+=("${patroni_packages[@]}")
     [ "$host_release" != trixie ] || host_packages+=("${container_packages[@]}")
     setup_cluster "$version" "$layout" "$count"
