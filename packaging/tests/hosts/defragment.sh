@@ -207,7 +207,7 @@ fragment_database() {
 }
 
 defragments_offline() {
-    fragment_database && exits_with 0 ctl "$victim" defragment && output_contains 'It was stopped meanwhile' &&
+    fragment_database && exits_with 0 ctl "$victim" defragment && output_contains 'etcd was stopped meanwhile' &&
         was_defragmented "$victim" && hashes_are_equal
 }
 

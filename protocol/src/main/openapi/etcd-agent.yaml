@@ -1023,8 +1023,8 @@ components:
 
     Phase:
       description: |
-        The phases of an operation, in execution order. A defragmentation runs defragment instead of rescue-timer through
-        start. clear-alarm runs check, record, compact, defragment and cleanup. remove, add, bootstrap, move-aside,
+        The phases of an operation, in execution order. An online defragmentation runs defragment instead of rescue-timer through
+        start, and an offline one works during stop. clear-alarm runs check, record, compact, defragment and cleanup. remove, add, bootstrap, move-aside,
         catch-up, promote and compare are recovery phases. A rebuild runs check, stop, move-aside, start, verify and
         cleanup. leave runs remove and move-aside.
       type: string
@@ -1045,7 +1045,8 @@ components:
           and its member has caught up, or until the next start.
         - guard: allow a pending systemd job to restart etcd; see /v1/guard. No other member is stopped until
           the job has ended and etcd has either caught up or exited.
-        - defragment: rewrite the database file without its free pages. etcd keeps running but does not respond.
+        - defragment: rewrite the database file without its free pages. etcd is stopped meanwhile if its database is large and that is
+          possible. Otherwise it keeps running but does not respond.
         - clear-alarm: clear NOSPACE by compacting, defragmenting each member in turn and disarming the alarms.
         - recover: replace the failed local member with a new one that replicates its data from the others.
         - rebuild: after a permanent loss of quorum, create a new single-member cluster from the local data.

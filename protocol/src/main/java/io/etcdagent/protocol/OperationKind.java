@@ -121,7 +121,7 @@ public enum OperationKind implements WireEnum {
     public enum Trait {
         /** The agent itself may stop etcd, rather than permit another program's job. */
         STOPS_ETCD,
-        /** etcd is never stopped, so any downtime has another cause. */
+        /** etcd is not stopped. A defragmentation that does stop it is recorded as a restart. */
         LEAVES_ETCD_RUNNING,
         /** The operation stays in effect until etcd is explicitly started. */
         AWAITS_START,

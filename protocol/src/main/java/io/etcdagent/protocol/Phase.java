@@ -19,7 +19,7 @@ public enum Phase implements WireEnum {
     /** Compact old revisions (only when clearing NOSPACE). */
     COMPACT,
 
-    /** Defragment the database. This replaces the phases from {@link #RESCUE_TIMER} to {@link #START}. */
+    /** Defragment the database while etcd runs. This replaces the phases from {@link #RESCUE_TIMER} to {@link #START}. */
     DEFRAGMENT,
 
     /** Arm the rescue timer, which starts etcd if the agent dies. */

@@ -31,7 +31,9 @@ import java.math.BigDecimal;
 import java.time.Instant;
 import java.time.format.DateTimeParseException;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -293,14 +295,17 @@ public final class RolloutFormatter {
             steps.addAll(notice.next());
         }
         rollout.notes().forEach(note -> lines.add("Note: " + note));
-        if (rollout.kind() != RolloutKind.DEFRAGMENT) {
-            // A successful restart has details only if something is left over, such as a service that has stopped.
-            for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.SUCCEEDED)) {
-                Stream.ofNullable(member.notice())
-                        .flatMap(result -> result.details().stream())
-                        .forEach(detail -> lines.add("On " + formatMemberName(member) + ": " + detail));
-            }
+        // The details of a success say how a member was defragmented, or what is left over, such as a service that has
+        // stopped.
+        Map<String, List<String>> namesByDetail = new LinkedHashMap<>();
+        for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.SUCCEEDED)) {
+            Stream.ofNullable(member.notice())
+                    .flatMap(result -> result.details().stream())
+                    .forEach(detail -> namesByDetail
+                            .computeIfAbsent(detail, ignored -> new ArrayList<>())
+                            .add(formatMemberName(member)));
         }
+        namesByDetail.forEach((detail, names) -> lines.add("On " + Place.joinWords(names) + ": " + detail));
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
             List<String> gates = NoticeLayout.formatFailedGates(member.gates());
             if (!gates.isEmpty() && !hasFailureDetails(rollout)) {

@@ -31,7 +31,7 @@ public enum DefragmentMethod {
 
     String describeAfterward() {
         return this == OFFLINE
-                ? "It was stopped meanwhile, so that clients used the other members."
-                : "It stayed online, because " + reason + ". Its clients had to wait.";
+                ? "etcd was stopped meanwhile, so that clients used the other members."
+                : "etcd stayed online, because " + reason + ". Its clients had to wait.";
     }
 }

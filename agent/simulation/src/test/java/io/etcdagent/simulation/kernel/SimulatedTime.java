@@ -136,7 +136,7 @@ public final class SimulatedTime implements Time {
         private Scheduler.@Nullable Task owner;
 
         @Override
-        public void run(Runnable task) {
+        public <X extends Exception> void run(Mutex.Task<X> task) throws X {
             Scheduler.Task caller = scheduler.currentTask();
             if (owner == caller) {
                 task.run();

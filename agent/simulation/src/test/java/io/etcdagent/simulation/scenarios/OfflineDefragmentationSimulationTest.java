@@ -54,7 +54,7 @@ class OfflineDefragmentationSimulationTest {
             throws Exception {
         int starts = cluster.fixture.node(host).startCount();
         cluster.fixture.submit(host, request);
-        assertResult(OperationState.SUCCEEDED, "It stayed online, because " + reason, cluster.awaitResult(host));
+        assertResult(OperationState.SUCCEEDED, "etcd stayed online, because " + reason, cluster.awaitResult(host));
         assertEquals(starts, cluster.fixture.node(host).startCount());
     }
 
@@ -109,7 +109,7 @@ class OfflineDefragmentationSimulationTest {
         onThreeHosts((cluster, host) -> {
             cluster.fixture.submit(host, SimulatedDefragmentations.REQUEST);
 
-            assertResult(OperationState.SUCCEEDED, "It was stopped meanwhile", cluster.awaitResult(host));
+            assertResult(OperationState.SUCCEEDED, "etcd was stopped meanwhile", cluster.awaitResult(host));
             assertTrue(cluster.wasReplaced(host));
         });
     }
@@ -204,7 +204,7 @@ class OfflineDefragmentationSimulationTest {
             cluster.fixture.scheduler.sleep(Duration.ofMinutes(8), "let the tool run");
 
             assertTrue(host.unit().isStopped() && host.unit().isRescueTimerArmed());
-            assertResult(OperationState.SUCCEEDED, "It was stopped meanwhile", cluster.awaitResult(host));
+            assertResult(OperationState.SUCCEEDED, "etcd was stopped meanwhile", cluster.awaitResult(host));
         });
     }
 

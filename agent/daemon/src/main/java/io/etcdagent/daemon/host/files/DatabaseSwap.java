@@ -6,7 +6,6 @@ import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.datadir.files.PinnedPath;
 import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -28,10 +27,6 @@ public final class DatabaseSwap {
     /** Decides whether the result may be installed. No etcd can open the database from the call until the rename. */
     public interface Precondition {
         void require(Path current, Path result) throws IOException;
-    }
-
-    private interface Change {
-        void run() throws IOException;
     }
 
     private final DataDirectory data;
@@ -58,7 +53,7 @@ public final class DatabaseSwap {
 
     /** Returns a data directory for the tool, which has only a link to the database. The caller must close the result. */
     public PinnedPath stage() throws IOException {
-        runExclusively(() -> {
+        mutex.run(() -> {
             discard();
             Path link = MemberFiles.databaseFile(staging);
             DataDirectory.createDirectory(AtomicFile.requireParent(link));
@@ -69,7 +64,7 @@ public final class DatabaseSwap {
 
     /** Installs the tool's result. The caller must then call {@link #discard}, also after a failure. */
     public void install(Precondition precondition) throws IOException {
-        runExclusively(() -> {
+        mutex.run(() -> {
             Path current = MemberFiles.databaseFile(data.path());
             Path result = MemberFiles.databaseFile(staging);
             if (Files.isSameFile(current, result)) {
@@ -87,7 +82,7 @@ public final class DatabaseSwap {
 
     /** Lets etcd start, and deletes what is staged. Also cleans up after a crash. Does nothing if there is no swap. */
     public void discard() throws IOException {
-        runExclusively(() -> {
+        mutex.run(() -> {
             try {
                 // This comes first, because it frees a disk that the tool has filled.
                 DataDirectory.deleteDurably(staging);
@@ -95,19 +90,5 @@ public final class DatabaseSwap {
                 data.unblockStartOf(NAME);
             }
         });
-    }
-
-    private void runExclusively(Change change) throws IOException {
-        try {
-            mutex.run(() -> {
-                try {
-                    change.run();
-                } catch (IOException e) {
-                    throw new UncheckedIOException(e);
-                }
-            });
-        } catch (UncheckedIOException e) {
-            throw e.getCause();
-        }
     }
 }

@@ -38,9 +38,12 @@ public interface Time {
     /** Creates a new mutex. */
     default Mutex mutex() {
         Object monitor = new Object();
-        return task -> {
-            synchronized (monitor) {
-                task.run();
+        return new Mutex() {
+            @Override
+            public <X extends Exception> void run(Task<X> task) throws X {
+                synchronized (monitor) {
+                    task.run();
+                }
             }
         };
     }
@@ -53,8 +56,12 @@ public interface Time {
     /** A reentrant lock that may be held while waiting. */
     interface Mutex {
 
+        interface Task<X extends Exception> {
+            void run() throws X;
+        }
+
         /** Runs the task while holding the lock. */
-        void run(Runnable task);
+        <X extends Exception> void run(Task<X> task) throws X;
     }
 
     /** A running thread. */
