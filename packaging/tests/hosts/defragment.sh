@@ -86,11 +86,25 @@ scenario_defragment_under_nospace() {
     assert exits_with 0 ctl host1 rolling-restart --yes --settle 0
 }
 
-scenario_defragment_survives_killed_agent() { disturb_each_step kill_agent_and_its_lease; }
-scenario_defragment_survives_killed_tool() { disturb_each_step kill_defragment_tool; }
-scenario_defragment_survives_power_cuts_at_each_step() { disturb_each_step cut_power; }
-scenario_defragment_survives_full_disk() { disturb_each_step fill_disk; }
-scenario_defragment_survives_start_by_service() { disturb_each_step start_requiring_service; }
+scenario_defragment_survives_killed_agent() {
+    disturb_each_step kill_agent_and_its_lease
+}
+
+scenario_defragment_survives_killed_tool() {
+    disturb_each_step kill_defragment_tool
+}
+
+scenario_defragment_survives_power_cuts_at_each_step() {
+    disturb_each_step cut_power
+}
+
+scenario_defragment_survives_full_disk() {
+    disturb_each_step fill_disk
+}
+
+scenario_defragment_survives_start_by_service() {
+    disturb_each_step start_requiring_service
+}
 
 # --- Disturbances ----------------------------------------------------------------------------------
 
