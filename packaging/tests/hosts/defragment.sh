@@ -60,6 +60,8 @@ scenario_defragment_with_separate_wal_directory() {
 
 scenario_defragment_with_authentication() {
     select_victim || return 1
+    # etcd's HTTP gateway, through which the database is filled, takes no client certificate as a user.
+    assert fragment_database || return 1
     assert enable_authentication || return 1
     assert defragments_offline || return 1
     assert etcdctl_step host1 auth disable
