@@ -111,9 +111,12 @@ public record OfflineDefragmenter(OperationServices services, EtcdTool tool) {
             try (PinnedPath staging = swap.stage()) {
                 Command.Result result = tool.defragment(staging.path(), timeout);
                 if (!result.succeeded()) {
-                    requireStopped();
                     throw new IOException("etcd's tool has failed: " + EtcdTool.describeFailure(result));
                 }
+            } catch (IOException e) {
+                // The tool times out if an etcd has locked the file first.
+                requireStopped();
+                throw e;
             }
             swap.install((current, result) -> {
                 requireStopped();
