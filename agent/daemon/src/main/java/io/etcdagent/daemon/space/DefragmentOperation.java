@@ -134,11 +134,8 @@ public final class DefragmentOperation extends Operation {
         Optional<String> failure = stop.stopForRestart();
         if (failure.isEmpty()) {
             Duration timeout = initialStatus.fullScanTimeout();
-            run.events()
-                    .enterPhase(
-                            Phase.STOP,
-                            "defragmenting " + FileSize.format(initialStatus.dbSize())
-                                    + " while etcd is stopped (timeout " + Durations.format(timeout) + ")");
+            run.reportProgress("defragmenting " + FileSize.format(initialStatus.dbSize())
+                    + " while etcd is stopped (timeout " + Durations.format(timeout) + ")");
             try {
                 run.callWithHeartbeat("defragment", () -> offline.rewrite(timeout));
             } catch (IOException e) {
