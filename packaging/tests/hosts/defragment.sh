@@ -143,8 +143,9 @@ disturb_each_step() {
 kill_agent_and_its_lease() {
     local leader leases
     leader=$(leader_host)
-    leases=$(lock_leases "$leader")
-    kill_agent "$1" && revoke_leases "$leader" $(echo "$leases")
+    mapfile -t leases < <(lock_leases "$leader")
+    kill_agent "$1" || return 1
+    revoke_leases "$leader" "${leases[@]}"
     return 0
 }
 

@@ -242,7 +242,7 @@ kill_upgrade_at() {
     assert await 120 has_no_disruption || return 1
     log "$1 runs $(running_version "$1") after a kill at '$2'"
     # A host that learns of the hangup before its command has begun starts the member again without it.
-    [ "$2" = stop ] && [ "$(running_version "$1")" != "$(release 3.7)" ] || assert [ "$(running_version "$1")" = "$(release 3.7)" ]
+    [ "$2" = stop ] || assert [ "$(running_version "$1")" = "$(release 3.7)" ]
 }
 
 # upgrade_to VERSION [COMMAND…]: asserts that the upgrade succeeds and reports a valid backup.

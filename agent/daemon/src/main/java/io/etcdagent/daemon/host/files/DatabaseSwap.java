@@ -43,7 +43,8 @@ public final class DatabaseSwap {
     public void checkPossible() throws IOException {
         data.checkReplaceable();
         Path database = MemberFiles.databaseFile(data.path());
-        if (!SafeFiles.readAttributes(database, "unix:uid").get("uid").equals(CurrentUser.effectiveUid())) {
+        Object owner = SafeFiles.readAttributes(database, "unix:uid").get("uid");
+        if (!Integer.valueOf(CurrentUser.effectiveUid()).equals(owner)) {
             throw new IOException(database + " belongs to another user");
         }
         if (data.startBlockReason().isPresent()) {
