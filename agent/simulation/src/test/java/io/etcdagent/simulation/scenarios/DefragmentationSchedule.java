@@ -1,6 +1,7 @@
 package io.etcdagent.simulation.scenarios;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
@@ -84,7 +85,7 @@ final class DefragmentationSchedule {
                         .orElse("forgotten"));
         statistics.record(cluster.wasReplaced(host) ? "file: replaced" : "file: kept");
 
-        fixture.submit(host, SimulatedDefragmentations.REQUEST).orElseThrow();
+        assertTrue(fixture.submit(host, SimulatedDefragmentations.REQUEST).isPresent());
         OperationView result = cluster.awaitResult(host);
         assertEquals(OperationState.SUCCEEDED, result.state(), result::toString);
         cluster.assertEndsClean();
