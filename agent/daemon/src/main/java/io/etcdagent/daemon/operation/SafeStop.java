@@ -100,19 +100,6 @@ public final class SafeStop {
         this.connections = services.connections();
     }
 
-    /** Runs all steps from {@link #acquireLock} to {@link #writeRecord}. */
-    public void prepare() throws OperationAbortedException, InterruptedException {
-        acquireLock();
-        awaitGates();
-        announce();
-    }
-
-    private void announce() throws OperationAbortedException, InterruptedException {
-        transferLeadership();
-        run.recordInvocationId();
-        writeRecord();
-    }
-
     /**
      * Runs all steps of a restart from {@link #transferLeadership} to {@link #stopEtcd}. Unless this throws, the point of no return
      * has passed, and the caller must start etcd even if the stop has failed.
@@ -120,7 +107,9 @@ public final class SafeStop {
      * @return the failure, or empty if etcd stopped cleanly
      */
     public Optional<String> stopForRestart() throws OperationAbortedException, InterruptedException {
-        announce();
+        transferLeadership();
+        run.recordInvocationId();
+        writeRecord();
         armRescueTimer(MAX_STOP_DELAY);
         run.enterPhase(Phase.STOP, "stopping etcd");
         recheckAndCommit();
