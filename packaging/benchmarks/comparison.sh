@@ -12,17 +12,20 @@ usage() {
 usage: bash packaging/benchmarks/comparison.sh [--rounds N] [--mib N] [--package FILE] [--output DIRECTORY]
        bash packaging/benchmarks/comparison.sh --report [--output DIRECTORY]
 
-Starts three hosts with a real systemd and etcd over TLS, and an operator's host. While a client writes, runs:
+Starts three hosts with a real systemd and etcd over TLS, and an operator's host. While a client writes, reads,
+watches and holds leases, runs:
   rolling restart   a shell loop, an Ansible play, and etcd-agentctl rolling-restart with and without --settle 0s
   patch day         an Ansible play, and etcd-agentctl rolling-restart --reboot
   backup            etcdctl snapshot save, and etcd-agentctl backup now
-Prints a table of the duration, the elections, the failed writes and the longest write stall, and draws a chart.
-README.md, beside this script, defines them. Requires root on Debian, and takes about three minutes per round.
+  defragmentation   etcdctl defrag, and etcd-agentctl defragment --cluster
+The database has 700 MiB and 100 MiB for the defragmentation, and 300 MiB for the other tasks.
+Prints a table of what the client has felt, the elections and the duration, and draws a chart.
+README.md, beside this script, defines them. Requires root on Debian, and takes about twelve minutes per round.
 Installs matplotlib and Go if they are missing, and downloads etcd's client as a Go module.
 The benchmark fails if a command fails or an acknowledged write is lost, but not if the agent loses a comparison.
 
   --rounds N           default: 3. With a multiple of three, each host begins as the leader equally often
-  --mib N              the size of the database (default: 300)
+  --mib N              only defragment, with a database of this size
   --package FILE       the .deb to measure (default: the one that packaging/package.sh has built)
   --output DIRECTORY   for comparison.tsv and comparison.svg (default: packaging/target/benchmarks)
   --report             only print the table and draw the chart, from comparison.tsv
@@ -39,6 +42,8 @@ declare -A labels=(
     [patch]=$'Patch day\tetcd-agent'
     [save]=$'Backup\tetcdctl snapshot save'
     [backup]=$'Backup\tetcd-agent'
+    [defrag]=$'Defragmentation, SIZE MiB\tetcdctl defrag'
+    [defragment]=$'Defragmentation, SIZE MiB\tetcd-agent'
     [idle]=$'No maintenance\tControl'
 )
 
@@ -55,6 +60,8 @@ variant_restart_play() { run_play rolling-restart.yml; }
 variant_default_rollout() { ctl host1 rolling-restart -y --reason 'benchmark'; }
 variant_patch_play() { run_play patch-day.yml -e "patch_command='$patch_command'"; }
 variant_patch() { on_admin sh -c "etcd-agentctl --host ssh://ops@host1,ssh://ops@host2,ssh://ops@host3 rolling-restart --reboot -y -- $patch_command"; }
+variant_defrag() { host_etcdctl host1 host1 --command-timeout 10m defrag --cluster; }
+variant_defragment() { ctl host1 defragment --cluster -y; }
 variant_idle() { sleep 10; }
 
 run_play() { on_admin env --chdir=/root/comparison ansible-playbook -i inventory.yml "$@"; }
@@ -94,6 +101,25 @@ create_hosts() {
     # shellcheck disable=SC2154 # set by admin.sh
     cp -r "$here/comparison" "$(host_root "$admin_host")/root/" || die "cannot copy the plays"
 }
+
+# shrink_database MIB: deletes the last of the keys that write-database.py has created, which take 4 KiB each.
+shrink_database() {
+    log "Shrinking the database to $1 MiB"
+    for (( ; mib > $1; mib -= 100)); do
+        etcdctl_with_long_timeout host1 del "$(printf '/large/%09d' $(((mib - 100) * 256 + 2)))" /large0 >/dev/null || die "cannot delete keys"
+    done
+    delete_client_keys
+    variant_defrag >/dev/null || die "cannot defragment"
+}
+
+# Keeps the size of the database the same for each measurement.
+delete_client_keys() {
+    etcdctl_with_long_timeout host1 del --prefix /comparison/ >/dev/null &&
+        etcdctl_with_long_timeout host1 put /comparison/end '' >/dev/null &&
+        etcdctl_with_long_timeout host1 compact --physical "$(status_field host1 revision)" >/dev/null || die "cannot delete the client's keys"
+}
+
+log_peak_memory() { log "Peak RSS of the agent on $1: $(on_host "$1" sed -n 's/^VmHWM:\s*//p' "/proc/$(main_pid "$1" etcd-agent)/status")"; }
 
 # The first run of either tool after its installation is slower.
 warm_up() {
@@ -148,9 +174,11 @@ raft_term() { status_field "$(leader_host)" raftTerm; }
 
 # measure VARIANT: appends a line to the results. All variants of a round begin with the same leader.
 measure() {
-    local leader=host$(((round - 1) % 3 + 1)) prefix=/comparison/$round/$1/ first_term elections duration writes failed stall
-    log "Round $round of $rounds, ${labels[$1]/$'\t'/: }"
+    local leader=host$(((round - 1) % 3 + 1)) prefix=/comparison/$round/$1/ first_term elections duration requests failed slow leases events
+    local label=${labels[$1]/SIZE/$mib}
+    log "Round $round of $rounds, ${label/$'\t'/: }"
     delete_snapshots
+    delete_client_keys
     sync --file-system "$disk"
     await_idle_cluster || die "the cluster is not ready for $1"
     make_leader "$leader" || die "cannot make $leader the leader"
@@ -163,29 +191,37 @@ measure() {
     await_idle_cluster || die "the cluster is not healthy after $1"
     elections=$(($(raft_term) - first_term))
     [ -z "$(find_lost_writes "$prefix")" ] || die "acknowledged writes were lost during $1"
-    read -r writes failed stall < <(tail -n 1 "$hosts_work/client.out")
-    print_fields "${labels[$1]}" "$round" "$leader" "$duration" "$elections" "$writes" "$failed" "$stall" >>"$results"
-    log "  $duration s, elections: $elections, failed writes: $failed of $writes, longest stall: $stall ms"
+    read -r requests failed slow leases events < <(tail -n 1 "$hosts_work/client.out")
+    print_fields "$label" "$round" "$leader" "$duration" "$elections" "$requests" "$failed" "$slow" "$leases" "$events" >>"$results"
+    log "  $duration s, elections: $elections, of $requests requests $failed failed and $slow were slow, lost leases: $leases, missed events: $events"
 }
 
 print_fields() { (IFS=$'\t' && echo "$*"); }
 
 print_header() {
     # shellcheck disable=SC2016 # expanded by dpkg-deb
-    printf '# %s, etcd %s, ansible-core %s, a database of %s MiB, three hosts on %s CPUs\n' \
+    printf '# %s, etcd %s, ansible-core %s, three hosts on %s CPUs\n' \
         "$(dpkg-deb --show --showformat '${Package} ${Version}' "$agent_package")" \
         "$(on_host host1 etcd --version | sed -n 's/^etcd Version: //p')" \
-        "$(on_admin dpkg-query --show ansible-core | grep -oE '[0-9]+[.][0-9.]+' | head -n 1)" "$mib" "$(nproc)"
-    print_fields task contender round leader seconds elections writes failed stall_ms
+        "$(on_admin dpkg-query --show ansible-core | grep -oE '[0-9]+[.][0-9.]+' | head -n 1)" "$(nproc)"
+    print_fields task contender round leader seconds elections requests failed slow leases events
+}
+
+measure_other_tasks() {
+    shrink_database 300
+    warm_up
+    alternate measure "${variants[@]}"
+    shrink_database 100
+    alternate measure defrag defragment
 }
 
 main() {
-    local rounds=3 mib=300 directory=$root/packaging/target/benchmarks only_report=false results
+    local rounds=3 mib=700 only_defragment=false directory=$root/packaging/target/benchmarks only_report=false results
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
             --rounds) rounds=${2:-}; [ "$rounds" -ge 1 ] 2>/dev/null || die "--rounds needs a number"; shift 2 ;;
-            --mib) mib=${2:-}; [ "$mib" -ge 1 ] 2>/dev/null || die "--mib needs a number"; shift 2 ;;
+            --mib) mib=${2:-}; [ "$mib" -ge 1 ] 2>/dev/null || die "--mib needs a number"; only_defragment=true; shift 2 ;;
             --package) package_file=${2:-}; [ -f "$package_file" ] || die "--package needs a .deb"; shift 2 ;;
             --output) directory=${2:-}; [ -n "$directory" ] || die "--output needs a directory"; shift 2 ;;
             --report) only_report=true; shift ;;
@@ -197,9 +233,10 @@ main() {
     if ! "$only_report"; then
         mkdir -p "$directory" || exit 1
         create_hosts
-        warm_up
         print_header >"$results"
-        alternate measure "${variants[@]}"
+        alternate measure defrag defragment
+        for_each_host log_peak_memory
+        "$only_defragment" || measure_other_tasks
     fi
     [ -f "$results" ] || die "there are no results in $directory"
     "$python" "$here/comparison/report.py" "$results" "$directory/comparison.svg" || exit 1

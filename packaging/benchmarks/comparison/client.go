@@ -1,10 +1,11 @@
 // usage: client CERTIFICATES PREFIX KEYS_FILE URL...
 //
-// Writes 100 keys per second until SIGTERM, whether or not earlier writes have been answered. It uses etcd's own client with
-// its defaults, which spreads the writes over the members that are connected, and repeats none that a member has received.
+// Behaves like a busy Kubernetes API server until SIGTERM: it writes, reads, watches and holds leases, whether or not earlier
+// requests have been answered. It uses etcd's own client with its defaults, which spreads the requests over the members that are
+// connected, and repeats no write that a member has received.
 //
-// Prints "ready" once every member has answered, and measures from then on. At the end, saves the acknowledged keys in
-// KEYS_FILE, and prints the number of writes, the number of failed writes, and the longest stall in milliseconds.
+// Prints "ready" once every member has answered, and measures from then on. At the end, saves the acknowledged keys in KEYS_FILE,
+// and prints the numbers of requests, failed requests, slow requests, lost leases and missed events.
 package main
 
 import (
@@ -24,37 +25,42 @@ import (
 )
 
 const (
-	writeInterval = 10 * time.Millisecond
+	writeInterval = time.Second / 500
+	readInterval  = time.Second / 200
+	watchCount    = 30
+	leaseCount    = 10
+	leaseSeconds  = 10
 	// The default of etcdctl's --command-timeout.
 	requestTimeout = 5 * time.Second
+	slowRequest    = time.Second
+	// How long the events of the last writes may take.
+	eventTimeout = 30 * time.Second
 )
 
-// results sums up the writes. A stall is the time for which a successful write has waited, or in which no write has succeeded.
 type results struct {
 	sync.Mutex
-	keys         strings.Builder
-	errors       map[string]int
-	lastSuccess  time.Time
-	longestStall time.Duration
+	requests, slow, lostLeases int
+	errors                     map[string]int
+	acknowledged               []string
+	watched                    map[string]bool
 }
 
-func (r *results) record(key string, start time.Time, err error) {
+func (r *results) update(change func()) {
 	r.Lock()
 	defer r.Unlock()
-	if err != nil {
-		r.errors[err.Error()]++
-		return
-	}
-	r.keys.WriteString(key + "\n")
-	r.recordStall(time.Since(start))
-	r.recordStall(time.Since(r.lastSuccess))
-	r.lastSuccess = time.Now()
+	change()
 }
 
-func (r *results) recordStall(stall time.Duration) {
-	if stall > r.longestStall {
-		r.longestStall = stall
-	}
+// missedEvents counts the acknowledged writes that no watch has reported.
+func (r *results) missedEvents() (missed int) {
+	r.update(func() {
+		for _, key := range r.acknowledged {
+			if !r.watched[key] {
+				missed++
+			}
+		}
+	})
+	return missed
 }
 
 func check(err error) {
@@ -84,35 +90,98 @@ func connect(certificates string, urls []string) *clientv3.Client {
 	return client
 }
 
-func main() {
-	certificates, prefix, keysFile, urls := os.Args[1], os.Args[2], os.Args[3], os.Args[4:]
-	client := connect(certificates, urls)
-	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
-	fmt.Println("ready")
+// watch returns once the watch exists. If etcd cancels it, its remaining events are missed.
+func watch(client *clientv3.Client, prefix string, r *results) {
+	responses := client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
+	created := <-responses
+	check(created.Err())
+	go func() {
+		for response := range responses {
+			for _, event := range response.Events {
+				r.update(func() { r.watched[string(event.Kv.Key)] = true })
+			}
+		}
+	}()
+}
 
-	r := results{errors: map[string]int{}, lastSuccess: time.Now()}
+// holdLease counts the lease as lost when the client gives it up, as a leader election would.
+func holdLease(client *clientv3.Client, r *results) {
+	lease, err := client.Grant(context.Background(), leaseSeconds)
+	check(err)
+	renewals, err := client.KeepAlive(context.Background(), lease.ID)
+	check(err)
+	go func() {
+		for range renewals {
+		}
+		r.update(func() { r.lostLeases++ })
+	}()
+}
+
+// repeat begins a request at every interval until the context ends, and then waits for the last ones.
+func repeat(until context.Context, interval time.Duration, r *results, request func(context.Context, int) error) {
 	var pending sync.WaitGroup
-	writes := 0
-	for ticks := time.Tick(writeInterval); terminated.Err() == nil; writes++ {
-		<-ticks
+	for number, due := 0, time.Now(); until.Err() == nil; number, due = number+1, due.Add(interval) {
+		time.Sleep(time.Until(due))
 		pending.Add(1)
-		go func(key string, start time.Time) {
+		go func(number int, start time.Time) {
 			defer pending.Done()
 			ctx, cancel := context.WithTimeout(context.Background(), requestTimeout)
 			defer cancel()
-			_, err := client.Put(ctx, key, "value")
-			r.record(key, start, err)
-		}(fmt.Sprint(prefix, writes), time.Now())
+			err := request(ctx, number)
+			r.update(func() {
+				r.requests++
+				if err != nil {
+					r.errors[err.Error()]++
+				} else if time.Since(start) > slowRequest {
+					r.slow++
+				}
+			})
+		}(number, time.Now())
 	}
-	end := time.Now()
 	pending.Wait()
-	r.recordStall(end.Sub(r.lastSuccess))
+}
 
-	check(os.WriteFile(keysFile, []byte(r.keys.String()), 0o644))
-	failed := 0
+func main() {
+	certificates, prefix, keysFile, urls := os.Args[1], os.Args[2], os.Args[3], os.Args[4:]
+	client := connect(certificates, urls)
+	r := &results{errors: map[string]int{}, watched: map[string]bool{}}
+	directory := func(number int) string { return fmt.Sprint(prefix, number%watchCount, "/") }
+	for number := 0; number < watchCount; number++ {
+		watch(client, directory(number), r)
+	}
+	for number := 0; number < leaseCount; number++ {
+		holdLease(client, r)
+	}
+	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	fmt.Println("ready")
+
+	readsEnded := make(chan struct{})
+	go func() {
+		defer close(readsEnded)
+		repeat(terminated, readInterval, r, func(ctx context.Context, number int) error {
+			_, err := client.Get(ctx, fmt.Sprint(directory(number), number))
+			return err
+		})
+	}()
+	repeat(terminated, writeInterval, r, func(ctx context.Context, number int) error {
+		key := fmt.Sprint(directory(number), number)
+		_, err := client.Put(ctx, key, "value")
+		if err == nil {
+			r.update(func() { r.acknowledged = append(r.acknowledged, key) })
+		}
+		return err
+	})
+	<-readsEnded
+	for deadline := time.Now().Add(eventTimeout); r.missedEvents() > 0 && time.Now().Before(deadline); {
+		time.Sleep(100 * time.Millisecond)
+	}
+
+	missed, failed := r.missedEvents(), 0
+	r.Lock()
+	check(os.WriteFile(keysFile, []byte(strings.Join(r.acknowledged, "\n")+"\n"), 0o644))
 	for message, count := range r.errors {
 		fmt.Fprintf(os.Stderr, "  %d failed: %s\n", count, message)
 		failed += count
 	}
-	fmt.Println(writes, failed, r.longestStall.Milliseconds())
+	fmt.Println(r.requests, failed, r.slow, r.lostLeases, missed)
 }

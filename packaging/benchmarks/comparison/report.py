@@ -10,8 +10,15 @@ import matplotlib
 from matplotlib.figure import Figure
 from matplotlib.transforms import blended_transform_factory
 
-TITLES = {"seconds": "Duration", "elections": "Elections", "failed": "Failed writes", "stall_ms": "Longest stall"}
-UNITS = {"seconds": " s", "stall_ms": " ms"}
+TITLES = {
+    "failed": "Failed requests",
+    "slow": "Slower than 1 s",
+    "leases": "Lost leases",
+    "events": "Missed events",
+    "elections": "Elections",
+    "seconds": "Duration",
+}
+UNITS = {"seconds": " s"}
 AGENT_COLOR, OTHER_COLOR, TEXT_COLOR = "#4c9be8", "#b8bfc7", "#1f2328"
 
 
@@ -48,7 +55,7 @@ def format_cells(rounds, baseline, column):
 
 
 def print_table(tasks):
-    rows = [["Task", "With", "Duration", "Ratio", "Elections", "Failed writes", "Longest stall", "Ratio"]]
+    rows = [["Task", "With", *TITLES.values(), "Ratio"]]
     for task, contenders in tasks.items():
         baseline = next(iter(contenders.values()))
         for contender, rounds in contenders.items():
@@ -62,8 +69,8 @@ def print_table(tasks):
 
 def draw_bar(axes, y, contenders, contender, column):
     rounds = contenders[contender]
-    # Each task has its own scale of time, or the long patch day would hide the differences within the others.
-    scale = max(max(values(others, column)) for others in contenders.values()) if column == "seconds" else 1
+    # Each task has its own scale, or the largest figure would hide the differences within the others.
+    scale = max(1, *(max(values(others, column)) for others in contenders.values()))
     numbers = [number / scale for number in values(rounds, column)]
     axes.barh(y, median(numbers), height=0.7, color=AGENT_COLOR if contender.startswith("etcd-agent") else OTHER_COLOR)
     axes.plot(numbers, [y] * len(numbers), "o", markersize=2.5, color=TEXT_COLOR, clip_on=False)
@@ -75,8 +82,8 @@ def draw_chart(caption, tasks, path):
     # With a fixed salt and no date, the same results give the same file.
     matplotlib.rcParams.update({"svg.hashsalt": "comparison", "font.size": 10, "text.color": TEXT_COLOR})
     # The background is opaque, so that the chart is readable on a dark page too.
-    figure = Figure(figsize=(10, 5), facecolor="white")
-    panels = figure.subplots(1, len(TITLES), sharey=True, gridspec_kw=dict(left=0.28, right=0.98, top=0.92, bottom=0.12, wspace=0.75))
+    figure = Figure(figsize=(13, 6.5), facecolor="white")
+    panels = figure.subplots(1, len(TITLES), sharey=True, gridspec_kw=dict(left=0.23, right=0.98, top=0.92, bottom=0.12, wspace=0.75))
     margin = blended_transform_factory(figure.transFigure, panels[0].transData)
     y = 0
     for task, contenders in tasks.items():
@@ -101,7 +108,7 @@ def main(results, chart):
     sample = "one round" if count == 1 else f"{count} rounds"
     print_table(tasks)
     print(f"\nMedians and ranges of {sample}. A ratio compares with the first row of its task.\n{description}.")
-    legend = f"Shorter is better. Bars are medians of {sample}, and each dot is a round. Durations are scaled per task."
+    legend = f"Shorter is better. Bars are medians of {sample}, and each dot is a round. Each task has its own scale."
     draw_chart(f"{legend}\n{description}.", tasks, chart)
 
 
