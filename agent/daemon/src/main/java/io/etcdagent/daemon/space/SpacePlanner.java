@@ -41,8 +41,6 @@ public final class SpacePlanner {
     /** The size from which a file that is mostly waste is worth shrinking, as for the check {@code fragmentation}. */
     private static final long LARGE_FILE_BYTES = 100L << 20;
 
-    private static final int MIN_VOTERS_WITHOUT_OUTAGE = 3;
-
     private static final Step COMPACT_AND_CLEAR_ALARM =
             Steps.CLEAR_ALARM.withPurpose("To discard old revisions and clear the alarm");
 
@@ -235,7 +233,7 @@ public final class SpacePlanner {
     }
 
     private boolean needsOutage() {
-        return voters().size() < MIN_VOTERS_WITHOUT_OUTAGE;
+        return cluster.members().filter(MemberList::canSpareVoter).isEmpty();
     }
 
     private boolean isLeader(Member member) {

@@ -522,7 +522,7 @@ public record ClusterView(
      */
     public boolean couldElectLeaderWithoutWrites() {
         return quorum() != Quorum.SERVING
-                && members.filter(list -> list.voters().size() <= 2).isEmpty();
+                && members.filter(list -> !list.canSpareVoter()).isEmpty();
     }
 
     /** Returns each other cluster once, although it may be live at several endpoints. */

@@ -42,6 +42,11 @@ public record MemberList(ClusterId clusterId, List<Member> members) {
         return members.stream().filter(member -> !member.learner()).toList();
     }
 
+    /** Returns whether the other voters are enough for a quorum if one stops, which takes three voters. */
+    public boolean canSpareVoter() {
+        return voters().size() > quorum();
+    }
+
     public int quorum() {
         return voters().size() / 2 + 1;
     }

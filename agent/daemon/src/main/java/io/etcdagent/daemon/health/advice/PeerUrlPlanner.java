@@ -119,7 +119,7 @@ final class PeerUrlPlanner extends Rows {
     }
 
     private boolean needsOutage() {
-        return target.members().orElseThrow().voters().size() <= 2;
+        return !target.members().orElseThrow().canSpareVoter();
     }
 
     static Step updateMemberList(Assessment state, PeerUrlChange change) {

@@ -33,9 +33,6 @@ import org.jspecify.annotations.Nullable;
  */
 record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> downtimes) {
 
-    /** The fewest voters with which a cluster keeps its quorum when one of them stops. */
-    private static final int MIN_VOTERS = 3;
-
     /** How long the local member must be down to exempt its job. Exceeds an election, which must not release jobs. */
     private static final Duration ELECTION_DELAY = Duration.ofSeconds(4);
 
@@ -122,7 +119,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         if (member.learner()) {
             return pass("A learner does not count toward the quorum.", Duration.ZERO);
         }
-        if (members().voters().size() < MIN_VOTERS) {
+        if (!members().canSpareVoter()) {
             return pass("The cluster has fewer than three voters.", Duration.ZERO);
         }
         if (cluster.quorum() == Quorum.LOST) {
