@@ -16,6 +16,7 @@ import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
+import io.etcdagent.protocol.WireEnum;
 import java.util.ArrayList;
 import java.util.EnumMap;
 import java.util.HashSet;
@@ -54,11 +55,9 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
     List<String> describeMethods() {
         Map<DefragmentMethod, List<String>> namesByMethod = new EnumMap<>(DefragmentMethod.class);
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.PENDING)) {
-            Optional<String> answer =
-                    Optional.ofNullable(answers.get(member.id())).map(Answer::method);
-            DefragmentMethod method = Stream.of(DefragmentMethod.values())
-                    .filter(known -> answer.equals(Optional.of(known.name())))
-                    .findFirst()
+            DefragmentMethod method = Optional.ofNullable(answers.get(member.id()))
+                    .map(Answer::method)
+                    .flatMap(name -> WireEnum.find(DefragmentMethod.values(), name))
                     .orElse(DefragmentMethod.UNKNOWN);
             namesByMethod
                     .computeIfAbsent(method, ignored -> new ArrayList<>())

@@ -56,7 +56,7 @@ public final class PreflightSurvey {
      * @param blocker null if the preflight allows a restart
      * @param restartSkipped whether no restart is pending
      * @param restartUnknown whether it is unknown if one is, which fails a conditional restart
-     * @param method the name of a {@link DefragmentMethod}, if a defragmentation is planned
+     * @param method the wire name of a {@link DefragmentMethod}, if a defragmentation is planned
      */
     @Json
     public record Answer(
@@ -178,14 +178,7 @@ public final class PreflightSurvey {
                 return;
             }
             if (lastAnswer == null || lastAnswer.request() != request.modRevision()) {
-                lastAnswer = request.value().equals(RolloutKind.DEFRAGMENT.wireName())
-                        ? new Answer(
-                                request.modRevision(),
-                                null,
-                                false,
-                                false,
-                                offline.forecast().name())
-                        : checkLocalHost(request.modRevision()).orElse(null);
+                lastAnswer = checkLocalHost(request).orElse(null);
             }
             if (lastAnswer != null) {
                 publish(keys.preflightAnswer(member), VersionedJson.write(lastAnswer));
@@ -199,7 +192,7 @@ public final class PreflightSurvey {
     }
 
     /** Returns empty if the check hangs. It runs on the monitor's thread, so that the health report agrees with it. */
-    private Optional<Answer> checkLocalHost(long request) throws InterruptedException {
+    private Optional<Answer> checkLocalHost(KeyValue request) throws InterruptedException {
         monitor.checkWal();
         Time.Signal completed = time.signal();
         monitor.refresh(completed);
@@ -207,14 +200,17 @@ public final class PreflightSurvey {
             return Optional.empty();
         }
         Blocker blocker = findBlocker(monitor.latestReport()).orElse(null);
+        String method = request.value().equals(RolloutKind.DEFRAGMENT.wireName())
+                ? offline.forecast().wireName()
+                : null;
         return monitor.latestPendingRestart()
                 .map(PendingRestart::need)
                 .map(need -> new Answer(
-                        request,
+                        request.modRevision(),
                         blocker,
                         need == PendingRestart.Need.NOT_REQUIRED,
                         need == PendingRestart.Need.UNKNOWN,
-                        null));
+                        method));
     }
 
     private Optional<Blocker> findBlocker(PreflightReport report) {

@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.space;
 
+import io.etcdagent.protocol.WireEnum;
+
 /**
  * How a member is defragmented, and why. A stopped member closes its connections, so its clients go elsewhere at once. One that
  * defragments online stays connected and answers nothing, so requests fail and leases expire.
  */
-public enum DefragmentMethod {
+public enum DefragmentMethod implements WireEnum {
     OFFLINE("so that clients use the other members"),
     SMALL_DATABASE("the database is small"),
     NO_SPARE_VOTER("there are fewer than three voters"),
