@@ -9,6 +9,8 @@ import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Replaces the database file of a stopped etcd with a rewritten one.
@@ -20,6 +22,8 @@ import java.nio.file.Path;
  * <p>Invariant: the data directory has a complete database at all times. Thread-safe, because the agent's shutdown starts etcd.
  */
 public final class DatabaseSwap {
+
+    private static final Logger log = LoggerFactory.getLogger(DatabaseSwap.class);
 
     /** The name of the staging directory, and the owner of the start inhibitor. */
     private static final String NAME = "defragmented-by-etcd-agent";
@@ -81,15 +85,22 @@ public final class DatabaseSwap {
         });
     }
 
-    /** Lets etcd start, and deletes what is staged. Also cleans up after a crash. Does nothing if there is no swap. */
-    public void discard() throws IOException {
-        mutex.run(() -> {
-            try {
-                // This comes first, because it frees a disk that the tool has filled.
-                DataDirectory.deleteDurably(staging);
-            } finally {
-                data.unblockStartOf(NAME);
-            }
-        });
+    /**
+     * Lets etcd start, and deletes what is staged. Also cleans up after a crash. Does nothing if there is no swap. A failure is only
+     * logged: if the start inhibitor remains, the preflight says so.
+     */
+    public void discard() {
+        try {
+            mutex.run(() -> {
+                try {
+                    // This comes first, because it frees a disk that the tool has filled.
+                    DataDirectory.deleteDurably(staging);
+                } finally {
+                    data.unblockStartOf(NAME);
+                }
+            });
+        } catch (IOException e) {
+            log.warn("Cannot clean up after a defragmentation: {}", FileErrors.describe(e));
+        }
     }
 }

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.operation.member;
 
 import io.etcdagent.daemon.cluster.assessment.StartVerdict;
 import io.etcdagent.daemon.host.files.DatabaseSwap;
-import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.gates.PreflightGate;
@@ -11,16 +10,11 @@ import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.daemon.operation.preflight.StartSafety;
 import io.etcdagent.daemon.operation.preflight.StartSafety.Examination;
 import io.etcdagent.daemon.operation.state.OperationStore;
-import java.io.IOException;
 import java.util.Optional;
 import java.util.Set;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** Starts etcd after a preflight. {@code LayersTest} enforces that operations have no other way to start it. */
 public final class EtcdStarter {
-
-    private static final Logger log = LoggerFactory.getLogger(EtcdStarter.class);
 
     private final LocalEtcd localEtcd;
     private final OperationStore store;
@@ -37,7 +31,7 @@ public final class EtcdStarter {
      * @throws UnitException if systemd rejected the request; a retry may succeed
      */
     public void start() throws UnitException, UnsafeStartException {
-        localEtcd.databaseSwap().ifPresent(EtcdStarter::discard);
+        localEtcd.databaseSwap().ifPresent(DatabaseSwap::discard);
         EtcdUnit unit = localEtcd.unit();
         StartVerdict verdict = StartSafety.judge(runPreflight(), Optional.empty());
         // Starting an active unit is always safe: it only cancels a stop job that is still queued in systemd.
@@ -45,15 +39,6 @@ public final class EtcdStarter {
             throw new UnsafeStartException(PreflightGate.checkStart(verdict, localEtcd.spelling()));
         }
         unit.start();
-    }
-
-    /** Removes what an interrupted defragmentation has left. If its start inhibitor remains, the preflight says so. */
-    private static void discard(DatabaseSwap swap) {
-        try {
-            swap.discard();
-        } catch (IOException e) {
-            log.warn("Cannot clean up after a defragmentation: {}", FileErrors.describe(e));
-        }
     }
 
     /** Like {@link #start}, for callers that need not distinguish an unsafe start from other failures. */
