@@ -189,7 +189,7 @@ systemd-247: packages image-bullseye etcd-3.5
 systemd-257: packages image-trixie etcd-3.5
 	$(job) hosts 7 host_tests 300 --release trixie --etcd 3.5 dependent_services_keep_running
 patroni: packages image-patroni etcd-3.5
-	$(job) hosts 10 host_tests 450 --etcd 3.5 patroni_keeps_running
+	$(job) hosts 14 host_tests 750 --etcd 3.5 patroni_keeps_running
 power-cuts: $(native)
 	$(job) hosts 30 host_tests 600 --suite power_cuts
 large-database: $(native)

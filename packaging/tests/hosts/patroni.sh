@@ -14,6 +14,14 @@ scenario_patroni_keeps_running() {
     assert exits_with 0 ctl host1 rolling-restart -y && assert postgres_is_undisturbed "$before" || return 1
     assert exits_with 0 ctl host1 defragment --cluster -y && assert postgres_is_undisturbed "$before" || return 1
 
+    # With 700 MiB, each member is stopped for its defragmentation.
+    assert put_repeatedly /large "$(printf '%064000d' 0)" 11000 || return 1
+    assert await_idle_cluster || return 1
+    assert exits_with 0 ctl host1 defragment --cluster -y || return 1
+    log "$output"
+    assert output_lacks online || return 1
+    assert postgres_is_undisturbed "$before" || return 1
+
     # The member beside the primary crashes, and loses its data.
     victim=$(awk '$2 == "primary" { print $1 }' <<<"$before")
     assert make_leader "$(other_host "$victim")" && assert add_drop_in "$victim" etcd.service '[Service]' Restart=no &&
