@@ -13,7 +13,7 @@ Builds the packages and runs these benchmarks with their default options. Each h
   inspect.sh     time and memory to list a million keys through the agent, compared with etcdctl
   control.sh     health request latency over the Unix socket and over TLS, compared with etcdctl
 As root on Debian, also runs these on three hosts with a real systemd:
-  comparison.sh  what clients feel of a rolling restart, patch day and a backup, compared with Ansible and etcdctl
+  comparison.sh  what clients feel of a restart, patch day, a backup and a defragmentation, compared with Ansible and etcdctl
   guard.sh       the guard's delay of jobs that need no lock, compared with a restart without the guard
   footprint.sh   memory, CPU, time to READY, and package size
   large.sh       backups, recoveries and checks of a 1 GiB database, compared with etcdctl and openssl

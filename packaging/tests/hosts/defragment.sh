@@ -71,7 +71,7 @@ scenario_defragment_with_authentication() {
 scenario_defragment_under_nospace() {
     local name
     expected_down=("${cluster_hosts[@]}")
-    for name in "${cluster_hosts[@]}"; do assert append_setting "ETCD_QUOTA_BACKEND_BYTES=$((160 << 20))" "$name" || return 1; done
+    for name in "${cluster_hosts[@]}"; do assert append_setting "ETCD_QUOTA_BACKEND_BYTES=$((256 << 20))" "$name" || return 1; done
     assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 || return 1
     assert fragment_database || return 1
     fill_wal 200 2>/dev/null
@@ -214,11 +214,11 @@ remove_defragment_steps() {
 
 # --- Fixtures --------------------------------------------------------------------------------------
 
-# Leaves 40 MiB in use, which is above the size from which a member is stopped, and 40 MiB unused.
+# Leaves 72 MiB in use, which is above the size from which a member is stopped, and 40 MiB unused.
 fragment_database() {
     local revision
     ! has_unused_mib "${victim:-host1}" 30 || return 0
-    fill_wal 40 && revision=$(status_field host1 revision) && fill_wal 40 &&
+    fill_wal 40 && revision=$(status_field host1 revision) && fill_wal 72 &&
         etcdctl_with_long_timeout host1 compact --physical "$revision" >/dev/null &&
         await 60 has_unused_mib "${victim:-host1}" 30 && await_idle_cluster
 }

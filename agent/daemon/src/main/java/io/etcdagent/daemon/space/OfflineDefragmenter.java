@@ -29,10 +29,8 @@ public record OfflineDefragmenter(OperationServices services, EtcdTool tool) {
 
     private static final Logger log = LoggerFactory.getLogger(OfflineDefragmenter.class);
 
-    /** The size in use below which etcd rewrites its file in about a second, which disturbs clients less than a stop. */
-    static final long MIN_BYTES = 32L << 20;
-
-    private static final int MIN_VOTERS = 3;
+    /** The size in use below which etcd rewrites its file within a second. A stop would gain nothing, and fails a few requests. */
+    private static final long MIN_BYTES = 64L << 20;
 
     /** Chooses the method for a defragmentation that has not been submitted. Blocks like {@link #choose}. */
     public DefragmentMethod forecast() {
@@ -48,17 +46,24 @@ public record OfflineDefragmenter(OperationServices services, EtcdTool tool) {
                 .isPresent()) {
             return DefragmentMethod.SMALL_DATABASE;
         }
-        if (cluster.members().filter(list -> list.voters().size() < MIN_VOTERS).isPresent()) {
+        if (cluster.members().filter(list -> !list.canSpareVoter()).isPresent()) {
             return DefragmentMethod.NO_SPARE_VOTER;
         }
         if (services.gates().checkControl(OperationKind.RESTART).isPresent()) {
             return DefragmentMethod.UNMANAGED;
         }
-        if (!hasTool()) {
-            return DefragmentMethod.NO_TOOL;
+        try {
+            if (tool.find().flatMap(tool.launcher()::blocker).isPresent()
+                    || !tool.takesDataDirectory(List.of("defrag"))) {
+                return DefragmentMethod.NO_TOOL;
+            }
+        } catch (IOException e) {
+            return logged(DefragmentMethod.NO_TOOL, e);
         }
-        if (!canReplaceFile()) {
-            return DefragmentMethod.FILE_NOT_REPLACEABLE;
+        try {
+            swap().checkPossible();
+        } catch (IOException e) {
+            return logged(DefragmentMethod.FILE_NOT_REPLACEABLE, e);
         }
         if (etcd.checkPendingRestart().need() != PendingRestart.Need.NOT_REQUIRED) {
             return DefragmentMethod.PENDING_CHANGES;
@@ -73,24 +78,9 @@ public record OfflineDefragmenter(OperationServices services, EtcdTool tool) {
         return services.gates().checkStop(new GateStage(restart, stage.run(), stage.claim(), stage.recordWritten()));
     }
 
-    private boolean hasTool() {
-        try {
-            return tool.find().flatMap(tool.launcher()::blocker).isEmpty()
-                    && tool.takesDataDirectory(List.of("defrag"));
-        } catch (IOException e) {
-            log.info("Cannot defragment offline: {}", FileErrors.describe(e));
-            return false;
-        }
-    }
-
-    private boolean canReplaceFile() {
-        try {
-            swap().checkPossible();
-            return true;
-        } catch (IOException e) {
-            log.info("Cannot defragment offline: {}", FileErrors.describe(e));
-            return false;
-        }
+    private static DefragmentMethod logged(DefragmentMethod method, IOException cause) {
+        log.info("Cannot defragment offline: {}", FileErrors.describe(cause));
+        return method;
     }
 
     private DatabaseSwap swap() throws IOException {
