@@ -88,6 +88,27 @@ scenario_defragment_under_nospace() {
     assert exits_with 0 ctl host1 rolling-restart --yes --settle 0
 }
 
+scenario_defragment_yields_to_quorum() {
+    local other
+    select_victim || return 1
+    other=$(other_host "$victim")
+    assert install_defragment_steps "$victim" || return 1
+    assert fragment_database || return 1
+    assert on_host "$victim" install -o etcd /dev/null /run/etcd-agent/hold-in-tool || return 1
+    run_in_background ctl "$victim" defragment
+    assert await 120 on_host "$victim" test -e /run/etcd-agent/held || return 1
+    assert on_host "$other" systemctl stop etcd || return 1
+    assert await 30 member_is_healthy "$victim" || return 1
+    assert on_host "$other" systemctl start etcd || return 1
+    on_host "$victim" rm /run/etcd-agent/hold-in-tool /run/etcd-agent/held
+    wait_for_background
+    log "$output"
+    assert output_contains 'the quorum needed this member' || return 1
+    assert has_no_swap_leftovers "$victim" || return 1
+    ends_incident || return 1
+    assert remove_defragment_steps "$victim"
+}
+
 scenario_defragment_survives_killed_agent() {
     disturb_each_step kill_agent_and_its_lease
 }

@@ -142,6 +142,9 @@ scenario_disturbance_page_is_damaged() {
     expected_status=1 run_printed_step host2 'db check' || return 1
     assert output_contains 'mismatched ID' || return 1
     assert exits_with 0 ctl host2 keys /cold || return 1
+    assert exits_with 3 ctl host2 defragment || return 1
+    log "$output"
+    assert output_contains 'The database of host2 is damaged' || return 1
     assert [ "$(main_pid host2 etcd)" = "$old_pid" ] || return 1
     assert exits_with 0 ctl host3 prefixes || return 1
 

@@ -60,7 +60,7 @@ class LayersTest {
             inspect    | host etcd cluster
             recover    | host etcd cluster operation
             backup     | host etcd cluster operation inspect
-            space      | host etcd cluster operation
+            space      | host etcd cluster operation inspect
             restore    | host etcd cluster operation recover backup
             rollout    | host etcd cluster operation space
             health     | host etcd cluster operation restart recover backup space restore rollout

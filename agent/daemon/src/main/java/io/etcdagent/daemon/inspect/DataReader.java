@@ -264,12 +264,7 @@ public final class DataReader {
 
     private List<Change> readHistory(EtcdConnection member, byte[] key, long revision) throws EtcdException {
         Duration timeout = HeldSnapshot.timeoutFor(member.status(CALL_TIMEOUT).dbSize());
-        Deadline deadline = Deadline.after(timeout, nanoClock);
-        Runnable checkDeadline = () -> {
-            if (deadline.isExpired()) {
-                throw new HeldSnapshot.AbortedException();
-            }
-        };
+        Runnable checkDeadline = HeldSnapshot.abortAt(Deadline.after(timeout, nanoClock));
         try {
             return HeldSnapshot.read(
                             member,

@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
 import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.host.files.FileErrors;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.BoltFile;
 import io.etcdagent.datadir.backend.MvccStore;
@@ -12,6 +14,7 @@ import java.nio.ByteBuffer;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.function.LongSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -30,7 +33,7 @@ import org.jspecify.annotations.Nullable;
  *
  * <p>As during any snapshot, a defragmentation of the member waits for the transaction, and blocks the member meanwhile.
  */
-final class HeldSnapshot<T> implements SnapshotReceiver {
+public final class HeldSnapshot<T> implements SnapshotReceiver {
 
     /** How much must arrive after the read. The flow control window has 1 MiB, and etcd buffers under 256 KiB. */
     private static final int PROOF_BYTES = 2 << 20;
@@ -80,8 +83,35 @@ final class HeldSnapshot<T> implements SnapshotReceiver {
         }
     }
 
+    /**
+     * Reads all keys, and returns the damage that it finds.
+     *
+     * @throws IOException if the file could not be read to its end
+     */
+    public static Optional<String> findDamage(
+            EtcdConnection member, Optional<Path> path, Duration timeout, LongSupplier nanoClock)
+            throws EtcdException, IOException {
+        Runnable checkDeadline = abortAt(Deadline.after(timeout, nanoClock));
+        try {
+            read(member, path, timeout, store -> store.countChanges(checkDeadline));
+            return Optional.empty();
+        } catch (DamageException e) {
+            return Optional.of(FileErrors.describe(e));
+        } catch (AbortedException e) {
+            throw new IOException("the read has timed out", e);
+        }
+    }
+
+    static Runnable abortAt(Deadline deadline) {
+        return () -> {
+            if (deadline.isExpired()) {
+                throw new AbortedException();
+            }
+        };
+    }
+
     /** Returns a timeout that limits the hold to about as long as a snapshot would take. */
-    static Duration timeoutFor(long databaseBytes) {
+    public static Duration timeoutFor(long databaseBytes) {
         return MIN_HOLD_TIMEOUT.plusSeconds(databaseBytes / MIN_BYTES_PER_SECOND);
     }
 

@@ -37,6 +37,7 @@ import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.BooleanSupplier;
 import java.util.function.UnaryOperator;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -238,6 +239,12 @@ public final class OperationRun {
     /** Runs the call on a new thread, while this thread records heartbeats and renews the rescue timer. */
     public <X extends Exception> void callWithHeartbeat(String threadName, BlockingCall<X> call)
             throws X, InterruptedException {
+        callWithHeartbeat(threadName, call, () -> false);
+    }
+
+    /** Like the method above, but interrupts the call once the condition holds, and then waits for it to end. */
+    public <X extends Exception> void callWithHeartbeat(String threadName, BlockingCall<X> call, BooleanSupplier abort)
+            throws X, InterruptedException {
         Time.Signal completion = time.signal();
         FutureTask<Void> task =
                 new FutureTask<>(() -> {
@@ -249,11 +256,14 @@ public final class OperationRun {
                         completion.raise();
                     }
                 };
-        time.start(threadName, task);
+        Time.Worker worker = time.start(threadName, task);
         while (!task.isDone()) {
             completion.await(HEARTBEAT_INTERVAL);
             events.recordHeartbeat();
             timerRenewal.renewIfDue();
+            if (abort.getAsBoolean()) {
+                worker.interrupt();
+            }
         }
         try {
             task.get();

@@ -491,10 +491,7 @@ public final class RestoredData {
                     + FileSize.format(requiredBytes) + " in " + dataDirectory());
         }
         try (PinnedStaging staging = data().pinStaging()) {
-            Command.Result result = tool.defragment(staging.directory().path(), RESTORE_TIMEOUT);
-            if (!result.succeeded()) {
-                throw new IOException("Cannot defragment the restored data: " + EtcdTool.describeFailure(result));
-            }
+            tool.defragment(staging.directory().path(), RESTORE_TIMEOUT);
         }
     }
 

@@ -14,7 +14,7 @@ public enum DefragmentMethod implements WireEnum {
     NO_TOOL("no usable etcdutl is installed"),
     FILE_NOT_REPLACEABLE("the agent cannot replace the database file"),
     PENDING_CHANGES("a restart could apply pending changes"),
-    STOP_REFUSED("the gates do not allow a stop"),
+    STOP_REFUSED("a restart would be refused"),
     /** The member's agent has not told its method, as that of 0.5.0 does not. */
     UNKNOWN("the agent has not said that it can stop etcd");
 

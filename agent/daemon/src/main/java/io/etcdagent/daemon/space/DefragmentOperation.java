@@ -1,12 +1,15 @@
 package io.etcdagent.daemon.space;
 
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.inspect.HeldSnapshot;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -68,20 +71,22 @@ public final class DefragmentOperation extends Operation {
 
     @Override
     protected List<GateView> checkGates(GateStage stage) {
+        List<GateView> gates = new ArrayList<>();
         if (stage.recordWritten() && method == DefragmentMethod.OFFLINE) {
-            return offline.checkStop(stage);
+            gates.addAll(offline.checkStop(stage));
+        } else {
+            GateInput input = services.gates().collect(stage);
+            gates.addAll(Gate.check(StopGates.GATES, input, stage.overrides()));
+            gates.add(DiskSpaceGate.checkLocalMember(
+                    input.cluster(), storage.localFree().get(), stage.overrides()));
         }
-        GateInput input = services.gates().collect(stage);
-        List<GateView> gates = new ArrayList<>(Gate.check(StopGates.GATES, input, stage.overrides()));
-        gates.add(DiskSpaceGate.checkLocalMember(
-                input.cluster(), storage.localFree().get(), stage.overrides()));
         gates.add(SnapshotGate.check(storage.sendingSnapshot().apply(localEtcd.endpoint()), stage.overrides()));
         return gates;
     }
 
     @Override
     public OperationResult dryRun() {
-        return skipUnlessRequired().orElseGet(() -> {
+        return findEarlyResult().orElseGet(() -> {
             OperationResult result = super.dryRun();
             return result.state() == OperationState.SUCCEEDED
                     ? result.withDetail(offline.choose(GateStage.withoutLock(run))
@@ -90,27 +95,44 @@ public final class DefragmentOperation extends Operation {
         });
     }
 
-    /** A member that does not respond is not skipped, so that the gates say what is wrong. */
-    private Optional<OperationResult> skipUnlessRequired() {
-        if (!run.request().ifRequired()) {
+    /** Returns the result if the member is skipped or refused. One that does not respond is neither, so that the gates say what is wrong. */
+    private Optional<OperationResult> findEarlyResult() {
+        ClusterView cluster = observer.observeCluster();
+        String name = run.node().memberName();
+        MemberStatus status = cluster.localStatus().orElse(null);
+        if (status != null && run.request().ifRequired() && !status.isWorthDefragmenting()) {
+            return Optional.of(OperationResult.skipped(Notice.of(name + " requires no defragmentation.")));
+        }
+        OperationResult refusal = OperationResult.refused(run.request().kind(), List.of());
+        if (cluster.localMember().filter(Member::learner).isPresent()) {
+            return Optional.of(refusal.withDetail(name + " is a learner, which etcd does not defragment."));
+        }
+        return Optional.ofNullable(status)
+                .flatMap(this::findDamage)
+                .map(problem -> refusal.withNotice(refusal.notice()
+                        .withDetail("The database of " + name + " is damaged: " + problem + ".")
+                        .withNext(localEtcd.spelling().spell(Steps.STOP_AND_RECOVER))));
+    }
+
+    /** A member serves until it reads a damaged page, which either method makes it do. A file that cannot be read is no obstacle. */
+    private Optional<String> findDamage(MemberStatus status) {
+        try {
+            return HeldSnapshot.findDamage(
+                    localEtcd.connection(),
+                    localEtcd.databaseSwap().map(DatabaseSwap::database),
+                    HeldSnapshot.timeoutFor(status.dbSize()),
+                    run.time()::nanos);
+        } catch (EtcdException | IOException e) {
+            log.info("Cannot check the database before its defragmentation: {}", FileErrors.describe(e));
             return Optional.empty();
         }
-        ClusterView cluster = observer.observeCluster();
-        return cluster.localStatus()
-                .filter(status -> !status.isWorthDefragmenting())
-                .map(status ->
-                        OperationResult.skipped(Notice.of(run.node().memberName() + " requires no defragmentation.")));
     }
 
     @Override
     public OperationResult run() throws InterruptedException {
-        Optional<OperationResult> skipped = skipUnlessRequired();
-        if (skipped.isPresent()) {
-            return skipped.get();
-        }
-        if (localEtcd.latestView().localMember().filter(Member::learner).isPresent()) {
-            return OperationResult.refused(run.request().kind(), List.of())
-                    .withDetail(run.node().label() + " is a learner, which etcd does not defragment.");
+        Optional<OperationResult> earlyResult = findEarlyResult();
+        if (earlyResult.isPresent()) {
+            return earlyResult.get();
         }
         try {
             stop.acquireLock();
@@ -137,7 +159,7 @@ public final class DefragmentOperation extends Operation {
             run.reportProgress("defragmenting " + FileSize.format(initialStatus.dbSize())
                     + " while etcd is stopped (timeout " + Durations.format(timeout) + ")");
             try {
-                run.callWithHeartbeat("defragment", () -> offline.rewrite(timeout));
+                offline.rewrite(run, timeout);
             } catch (IOException e) {
                 failure = Optional.of("The database file was kept, because " + FileErrors.describe(e) + ".");
             }

@@ -1,11 +1,14 @@
 package io.etcdagent.daemon.space;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Quorum;
+import io.etcdagent.daemon.cluster.view.RemainingQuorum;
 import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.GateStage;
+import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
@@ -16,7 +19,6 @@ import io.etcdagent.datadir.files.PinnedPath;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.systemd.Command;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -90,31 +92,38 @@ public record OfflineDefragmenter(OperationServices services, EtcdTool tool) {
     }
 
     /**
-     * Rewrites the database of the stopped member. Blocks for up to the timeout.
+     * Rewrites the database of the stopped member. Blocks for up to the timeout, but gives up if the cluster needs the member.
      *
      * @throws IOException if the file may not have been replaced. It is complete in any case
      */
-    void rewrite(Duration timeout) throws IOException {
+    void rewrite(OperationRun run, Duration timeout) throws IOException, InterruptedException {
         DatabaseSwap swap = swap();
         try {
             requireStopped();
             try (PinnedPath staging = swap.stage()) {
-                Command.Result result = tool.defragment(staging.path(), timeout);
-                if (!result.succeeded()) {
-                    throw new IOException("etcd's tool has failed: " + EtcdTool.describeFailure(result));
-                }
+                run.callWithHeartbeat(
+                        "defragment", () -> tool.defragment(staging.path(), timeout), this::isMemberNeeded);
             } catch (IOException e) {
                 // The tool times out if an etcd has locked the file first.
                 requireStopped();
-                throw e;
+                throw isMemberNeeded() ? new IOException("the quorum needed this member", e) : e;
             }
-            swap.install((current, result) -> {
-                requireStopped();
-                requireSameState(current, result);
-            });
+            // This is never interrupted, which could leave the rename unsynced.
+            run.callWithHeartbeat(
+                    "swap",
+                    () -> swap.install((current, result) -> {
+                        requireStopped();
+                        requireSameState(current, result);
+                    }));
         } finally {
             swap.discard();
         }
+    }
+
+    private boolean isMemberNeeded() {
+        ClusterView cluster = services.localEtcd().latestView();
+        return cluster.quorum() != Quorum.SERVING
+                && RemainingQuorum.of(cluster).without(cluster::isLocal).answer() == RemainingQuorum.Answer.NO;
     }
 
     /** etcd opens its ports before it looks for the start inhibitor (embed/etcd.go), so this also sees one outside the unit. */

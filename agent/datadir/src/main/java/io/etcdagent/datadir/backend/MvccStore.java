@@ -596,6 +596,16 @@ public final class MvccStore {
         return new HashSet<>(entryByName.values());
     }
 
+    /** Reads every revision of every key, and returns their number. The callback precedes each, and may throw to abort. */
+    public long countChanges(Runnable beforeEntry) throws IOException, CorruptionException {
+        long[] count = {0};
+        forEachChange(Long.MAX_VALUE, change -> {
+            beforeEntry.run();
+            count[0]++;
+        });
+        return count[0];
+    }
+
     /** Checks every page and every entry. */
     public BoltCheck.CheckResult check() throws IOException {
         return check(() -> {});

@@ -191,7 +191,7 @@ class OfflineDefragmentationSimulationTest {
     void defragment_stopWouldTakeOtherUnitDown_staysOnline() {
         onThreeHosts((cluster, host) -> {
             host.unit().setBoundUnits(List.of("app.service"));
-            assertStaysOnline(cluster, host, "the gates do not allow a stop");
+            assertStaysOnline(cluster, host, "a restart would be refused");
         });
     }
 
@@ -218,6 +218,25 @@ class OfflineDefragmentationSimulationTest {
             assertResult(OperationState.FAILED, "exit status 137", cluster.awaitResult(host));
             assertTrue(cluster.fixture.node(host).hasQuorum());
             assertFalse(cluster.wasReplaced(host));
+        });
+    }
+
+    @Test
+    void defragment_otherMemberFailsMeanwhile_restoresQuorum() {
+        onCluster(3, 2048 * MIB, (cluster, host) -> {
+            host.programs().defragmentTool().setSpeed(4 * MIB);
+            runUntilToolCopies(cluster, host);
+            SimulatedHost other = cluster.hosts.stream()
+                    .filter(candidate -> candidate != host)
+                    .findFirst()
+                    .orElseThrow();
+
+            other.powerOff();
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(1), "let the agent notice");
+
+            assertTrue(cluster.fixture.node(host).hasQuorum());
+            other.powerOn();
+            assertResult(OperationState.FAILED, "the quorum needed this member", cluster.awaitResult(host));
         });
     }
 

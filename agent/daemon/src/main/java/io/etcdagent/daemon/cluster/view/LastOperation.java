@@ -19,6 +19,11 @@ public record LastOperation(
         Phase phase,
         Optional<String> stoppedInvocationId) {
 
+    /** Returns whether this is a restart that has yet to start etcd again. */
+    public boolean isBetweenStopAndStart() {
+        return state == OperationState.RUNNING && kind == OperationKind.RESTART && phase == Phase.STOP;
+    }
+
     /** Returns whether this is a stop for maintenance, and the unit shows no start or failure since. */
     public boolean explains(Optional<UnitState> unit) {
         return state == OperationState.RUNNING

@@ -495,8 +495,9 @@ record Evidence(
     }
 
     ConditionResult unitStopped() {
-        return evaluateUnit(
-                state -> state.activeState() == ActiveState.INACTIVE && state.result() == ServiceResult.SUCCESS);
+        return evaluateUnit(state -> state.activeState() == ActiveState.INACTIVE
+                && state.result() == ServiceResult.SUCCESS
+                && lastOperation.filter(LastOperation::isBetweenStopAndStart).isEmpty());
     }
 
     ConditionResult unitKilled() {

@@ -43,13 +43,16 @@ public final class DatabaseSwap {
         this.staging = data.path().resolve(NAME);
     }
 
+    public Path database() {
+        return MemberFiles.databaseFile(data.path());
+    }
+
     /** Checks that a file which this process creates could take the database's place. Changes nothing. */
     public void checkPossible() throws IOException {
         data.checkReplaceable();
-        Path database = MemberFiles.databaseFile(data.path());
-        Object owner = SafeFiles.readAttributes(database, "unix:uid").get("uid");
+        Object owner = SafeFiles.readAttributes(database(), "unix:uid").get("uid");
         if (!Integer.valueOf(CurrentUser.effectiveUid()).equals(owner)) {
-            throw new IOException(database + " belongs to another user");
+            throw new IOException(database() + " belongs to another user");
         }
         if (data.startBlockReason().isPresent()) {
             throw new IOException(data.inhibitorPath() + " keeps etcd from starting");
@@ -62,7 +65,7 @@ public final class DatabaseSwap {
             discard();
             Path link = MemberFiles.databaseFile(staging);
             DataDirectory.createDirectory(AtomicFile.requireParent(link));
-            SafeFiles.createLink(link, MemberFiles.databaseFile(data.path()));
+            SafeFiles.createLink(link, database());
         });
         return PinnedPath.ofPrivateDirectory(staging);
     }
@@ -70,7 +73,7 @@ public final class DatabaseSwap {
     /** Installs the tool's result. The caller must then call {@link #discard}, also after a failure. */
     public void install(Precondition precondition) throws IOException {
         mutex.run(() -> {
-            Path current = MemberFiles.databaseFile(data.path());
+            Path current = database();
             Path result = MemberFiles.databaseFile(staging);
             if (Files.isSameFile(current, result)) {
                 throw new IOException("the tool has written no new file");

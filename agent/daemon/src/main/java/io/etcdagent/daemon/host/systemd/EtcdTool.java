@@ -49,15 +49,18 @@ public record EtcdTool(List<Path> directories, ProcessLauncher launcher) {
     }
 
     /** Replaces the database file in a data directory with a copy that has no free pages. No etcd may have it open. */
-    public Command.Result defragment(Path dataDirectory, Duration timeout) throws IOException {
-        return run(List.of("defrag", "--data-dir=" + dataDirectory), timeout);
+    public void defragment(Path dataDirectory, Duration timeout) throws IOException {
+        Command.Result result = run(List.of("defrag", "--data-dir=" + dataDirectory), timeout);
+        if (!result.succeeded()) {
+            throw new IOException("etcd's tool has failed: " + describeFailure(result));
+        }
     }
 
     /** Returns the error that the tool has printed, or else its exit status. */
     public static String describeFailure(Command.Result result) {
         return result.stderr()
                 .lines()
-                .filter(line -> line.startsWith("Error"))
+                .filter(line -> line.startsWith("Error") || line.startsWith("panic"))
                 .findFirst()
                 .orElse("exit status " + result.exitStatus());
     }
