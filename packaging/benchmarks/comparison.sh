@@ -106,7 +106,7 @@ create_hosts() {
 shrink_database() {
     log "Shrinking the database to $1 MiB"
     for (( ; mib > $1; mib -= 100)); do
-        etcdctl_with_long_timeout host1 del "$(printf '/large/%09d' $(((mib - 100) * 256 + 2)))" /large0 >/dev/null || die "cannot delete keys"
+        etcdctl_with_long_timeout host1 del "$(printf '/large/%09d' $(((mib - 100) * 256 + 2)))" /large0 &>/dev/null || die "cannot delete keys"
     done
     delete_client_keys
     variant_defrag >/dev/null || die "cannot defragment"

@@ -40,7 +40,7 @@ const (
 type results struct {
 	sync.Mutex
 	requests, slow, lostLeases int
-	errors                     map[string]int
+	errors, watchErrors        map[string]int
 	acknowledged               []string
 	watched                    map[string]bool
 }
@@ -90,16 +90,26 @@ func connect(certificates string, urls []string) *clientv3.Client {
 	return client
 }
 
-// watch returns once the watch exists. If etcd cancels it, its remaining events are missed.
+// watch returns once the watch exists. etcd's client reconnects by itself, but gives up at some errors of a member that stops.
+// Like Kubernetes, this then watches again from the last revision that it has seen. If that was compacted, the events are missed.
 func watch(client *clientv3.Client, prefix string, r *results) {
 	responses := client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithCreatedNotify())
 	created := <-responses
 	check(created.Err())
 	go func() {
-		for response := range responses {
-			for _, event := range response.Events {
-				r.update(func() { r.watched[string(event.Kv.Key)] = true })
+		for revision := created.Header.Revision; ; {
+			var last clientv3.WatchResponse
+			for last = range responses {
+				for _, event := range last.Events {
+					revision = event.Kv.ModRevision
+					r.update(func() { r.watched[string(event.Kv.Key)] = true })
+				}
 			}
+			r.update(func() { r.watchErrors[fmt.Sprint(last.Err())]++ })
+			if last.CompactRevision != 0 {
+				return
+			}
+			responses = client.Watch(context.Background(), prefix, clientv3.WithPrefix(), clientv3.WithRev(revision+1))
 		}
 	}()
 }
@@ -144,7 +154,7 @@ func repeat(until context.Context, interval time.Duration, r *results, request f
 func main() {
 	certificates, prefix, keysFile, urls := os.Args[1], os.Args[2], os.Args[3], os.Args[4:]
 	client := connect(certificates, urls)
-	r := &results{errors: map[string]int{}, watched: map[string]bool{}}
+	r := &results{errors: map[string]int{}, watchErrors: map[string]int{}, watched: map[string]bool{}}
 	directory := func(number int) string { return fmt.Sprint(prefix, number%watchCount, "/") }
 	for number := 0; number < watchCount; number++ {
 		watch(client, directory(number), r)
@@ -182,6 +192,9 @@ func main() {
 	for message, count := range r.errors {
 		fmt.Fprintf(os.Stderr, "  %d failed: %s\n", count, message)
 		failed += count
+	}
+	for message, count := range r.watchErrors {
+		fmt.Fprintf(os.Stderr, "  %d watches ended: %s\n", count, message)
 	}
 	fmt.Println(r.requests, failed, r.slow, r.lostLeases, missed)
 }
