@@ -20,7 +20,7 @@ watches and holds leases, runs:
   defragmentation   etcdctl defrag, and etcd-agentctl defragment --cluster
 The database has 700 MiB and 100 MiB for the defragmentation, and 300 MiB for the other tasks.
 Prints a table of what the client has felt, the elections and the duration, and draws a chart.
-README.md, beside this script, defines them. Requires root on Debian, and takes about twelve minutes per round.
+README.md, beside this script, defines them. Requires root on Debian, and takes about eight minutes per round.
 Installs matplotlib and Go if they are missing, and downloads etcd's client as a Go module.
 The benchmark fails if a command fails or an acknowledged write is lost, but not if the agent loses a comparison.
 
