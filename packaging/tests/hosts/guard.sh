@@ -81,7 +81,7 @@ scenario_guard_quorum_with_separated_followers() {
     assert await 20 reports_inactive_peer host2 || return 1
     assert await 20 reports_inactive_peer host3 || return 1
     assert await 20 health_mentions host1 'cannot tolerate' &&
-        assert exits_with 5 ctl host1 health && assert output_contains 'no connection between' &&
+        assert exits_with 5 ctl host1 health && assert output_contains 'cannot reach each other' &&
         assert api_reports host1 /metrics 'etcd_agent_cluster_failure_tolerance_members 0' || return 1
     assert exits_with 3 ctl host1 stop --reason test && assert output_contains quorum-after-stop &&
         assert exits_with 3 ctl host1 leave --dry-run && assert output_contains quorum-after-stop && assert restart_is_canceled host1 &&

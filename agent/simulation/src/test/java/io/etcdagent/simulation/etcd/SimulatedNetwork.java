@@ -82,7 +82,7 @@ public final class SimulatedNetwork {
         hidesPeerMetrics = true;
     }
 
-    /** Returns the samples about inactive peers. Two probers count every 30 s while they succeed, and else every 5 s. */
+    /** Returns the samples about the peers. Two probers count every 30 s while they succeed, and else every 5 s. */
     String peerMetrics(EtcdNode node) {
         StringBuilder samples = new StringBuilder();
         for (Member peer : node.runningData().membership().members()) {
@@ -94,6 +94,10 @@ public final class SimulatedNetwork {
                         failedProbes + 2 * (Duration.ofNanos(scheduler.nanos()).toSeconds() / (connected ? 30 : 5));
                 samples.append("\netcd_network_peer_round_trip_time_seconds_count{To=\""
                         + peer.id().hex() + "\"} " + probes);
+            } else if (connected) {
+                samples.append("\netcd_network_active_peers{Local=\""
+                        + node.runningData().memberId().hex() + "\",Remote=\""
+                        + peer.id().hex() + "\"} 1");
             }
         }
         return samples.toString();

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -18,9 +19,12 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
-/** Stops the leader while two followers cannot reach each other. */
+/** Cuts one link between two members, and asks for its name or stops the leader. */
 class LostLinkSimulationTest {
 
     private static final class Cluster {
@@ -72,6 +76,51 @@ class LostLinkSimulationTest {
         private boolean hasSameLeader() {
             return fixture.etcd.leader().equals(Optional.of(leader.name()));
         }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3, true", "3, false", "5, true", "5, false"})
+    void health_oneLinkIsLost_namesItOnEveryHost(int size, boolean atLeader) {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, size);
+            List<String> ends = Stream.of(
+                            cluster.followers.get(0), atLeader ? cluster.leader.name() : cluster.followers.get(1))
+                    .sorted()
+                    .toList();
+            cluster.fixture.etcd.partition(ends.get(0), ends.get(1));
+            scheduler.sleep(Duration.ofMinutes(20), "let the silent member count as absent");
+
+            for (SimulatedHost host : cluster.fixture.hosts) {
+                HealthReport report =
+                        host.call(api -> api.health().freshHealth()).orElseThrow();
+                String steps = NextStep.join(report.next());
+                assertEquals(
+                        String.join(" and ", ends) + " cannot reach each other.",
+                        report.reasons().get(0).message(),
+                        report::toString);
+                assertFalse(Stream.of("recover", "remove", "--replace").anyMatch(steps::contains), steps);
+                assertEquals(ends.contains(host.name()), steps.startsWith("Repair the network"), steps);
+            }
+        });
+    }
+
+    @Test
+    void health_hostIsIsolated_blamesNoLink() {
+        Scheduler.runMany(4, scheduler -> {
+            Cluster cluster = new Cluster(scheduler, 3);
+            SimulatedHost lost = cluster.fixture.pick(cluster.fixture.hosts);
+            cluster.fixture.etcd.isolate(lost.name());
+
+            for (int second = 0; second < 30; second++) {
+                scheduler.sleep(Duration.ofSeconds(1), "let the members notice");
+                for (SimulatedHost host : cluster.fixture.hosts) {
+                    String report = host.call(api -> api.health().health())
+                            .orElseThrow()
+                            .toString();
+                    assertFalse(report.contains("cannot reach each other"), report);
+                }
+            }
+        });
     }
 
     @Test

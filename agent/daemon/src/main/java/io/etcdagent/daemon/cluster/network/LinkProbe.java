@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -13,10 +14,13 @@ import io.etcdagent.daemon.host.time.Time;
 import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutionException;
@@ -27,10 +31,11 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds the lost links between followers, which no request uses until one of them leads. A follower's link to the
- * leader is proven by its linearizable read.
+ * Finds the lost links: those between followers, which no request uses until one of them leads, and those that keep a member from
+ * serving or from being seen, although a third member is connected to both ends. A serving follower's link to the leader is proven
+ * by its linearizable read.
  *
- * <p>The evidence is each follower's own metrics page, so it needs no agent there, and no client of etcd can forge it.
+ * <p>The evidence is each voter's own metrics page, so it needs no agent there, and no client of etcd can forge it.
  * etcd notices a silent link after five seconds (ConnReadTimeout in rafthttp). Not thread-safe.
  */
 public final class LinkProbe {
@@ -47,6 +52,9 @@ public final class LinkProbe {
 
     /** How long a successful scrape is reused while it reports a lost link, and by on-demand checks. */
     private static final Duration ATTENTIVE_MAX_AGE = Duration.ofSeconds(1);
+
+    /** How much earlier one member may notice a dead host than another, which until then seems to reach it. */
+    private static final Duration MAX_DETECTION_SKEW = Duration.ofSeconds(4);
 
     /** How often each of etcd's two probers records a round trip while it succeeds. A failing one does every 5 s. */
     private static final Duration HEALTHY_PROBE_INTERVAL = Duration.ofSeconds(30);
@@ -77,7 +85,8 @@ public final class LinkProbe {
         }
     }
 
-    private record Scrape(long nanos, boolean succeeded, Map<MemberId, InactivePeer> inactivePeers) {
+    private record Scrape(
+            long nanos, boolean succeeded, Set<MemberId> activePeers, Map<MemberId, InactivePeer> inactivePeers) {
 
         private boolean reportsLost(MemberId id) {
             InactivePeer peer = inactivePeers.get(id);
@@ -103,6 +112,9 @@ public final class LinkProbe {
 
     private final Map<MemberId, Scrape> scrapes = new HashMap<>();
 
+    /** Since when each link with an end that does not serve has looked lost, in nanoseconds. */
+    private final Map<List<MemberId>, Long> lostSince = new HashMap<>();
+
     public LinkProbe(EtcdHttp http, ExecutorService executor, Time time) {
         this.http = http;
         this.executor = executor;
@@ -110,37 +122,74 @@ public final class LinkProbe {
     }
 
     /**
-     * Returns the view with a {@link Symptom#DISCONNECTED} finding for each lost link between two serving followers.
+     * Returns the view with a {@link Symptom#DISCONNECTED} finding for each lost link.
      *
      * @param onDemand whether a caller is waiting for this check
      */
     public ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException {
-        Map<MemberId, URI> followers = new LinkedHashMap<>();
-        cluster.servingVoters().stream()
-                .flatMap(voter -> cluster.observation(voter.id()).stream())
-                .filter(voter -> !voter.isLeader() && reportsActivePeers(voter))
-                .forEach(voter ->
-                        followers.put(voter.member().id(), voter.endpoint().orElseThrow()));
         // A refutation must outlast an election, or each one would make an outdated report count again.
         scrapes.keySet().removeIf(id -> cluster.find(id).isEmpty());
-        if (followers.size() < 2) {
+        List<MemberObservation> voters = cluster.observations().stream()
+                .filter(voter ->
+                        !voter.member().learner() && voter.member().isStarted() && voter.liveness() != Liveness.DEAD)
+                .sorted(Comparator.comparing(voter -> voter.member().name()))
+                .toList();
+        boolean allServe = voters.stream().allMatch(voter -> cluster.isServing(voter.member()));
+        Map<MemberId, URI> sources = new LinkedHashMap<>();
+        voters.stream()
+                .filter(voter -> reportsActivePeers(voter) && !(allServe && voter.isLeader()))
+                .forEach(voter ->
+                        sources.put(voter.member().id(), voter.endpoint().orElseThrow()));
+        if (sources.size() < 2) {
+            lostSince.clear();
             return cluster;
         }
-        refresh(followers, onDemand);
+        refresh(sources, cluster, onDemand || !allServe);
 
-        List<MemberId> ids = List.copyOf(followers.keySet());
         List<Finding> findings = new ArrayList<>();
-        for (int index = 0; index < ids.size(); index++) {
-            MemberId first = ids.get(index);
-            for (MemberId second : ids.subList(index + 1, ids.size())) {
-                int ends = (reportsLost(first, second) ? 1 : 0) + (reportsLost(second, first) ? 1 : 0);
-                if (ends > 0) {
-                    findings.add(
-                            Finding.of(Symptom.DISCONNECTED, first, List.of(second), new Detail.ReportingEnds(ends)));
+        Set<List<MemberId>> suspected = new HashSet<>();
+        for (int index = 0; index < voters.size(); index++) {
+            for (MemberObservation second : voters.subList(index + 1, voters.size())) {
+                List<MemberObservation> ends = List.of(voters.get(index), second);
+                List<MemberId> link =
+                        ends.stream().map(end -> end.member().id()).toList();
+                long reports = link.stream()
+                        .filter(end ->
+                                sources.containsKey(end) && link.stream().anyMatch(peer -> reportsLost(end, peer)))
+                        .count();
+                boolean serving = ends.stream().allMatch(end -> cluster.isServing(end.member()));
+                // Unless both ends serve, each must report the loss, or be out of this host's reach.
+                long silent = ends.stream()
+                        .filter(end -> end.liveness() == Liveness.UNKNOWN)
+                        .count();
+                if (!serving
+                        && reports > 0
+                        && reports + silent == 2
+                        && sources.keySet().stream().anyMatch(third -> reaches(third, link))) {
+                    suspected.add(link);
+                }
+                if (serving
+                        ? reports > 0 && ends.stream().noneMatch(MemberObservation::isLeader)
+                        : suspected.contains(link) && hasLasted(link)) {
+                    findings.add(Finding.of(
+                            Symptom.DISCONNECTED,
+                            link.get(0),
+                            List.of(link.get(1)),
+                            new Detail.ReportingEnds(reports)));
                 }
             }
         }
+        lostSince.keySet().retainAll(suspected);
         return cluster.withFindings(findings);
+    }
+
+    private boolean hasLasted(List<MemberId> link) {
+        return time.nanos() - lostSince.computeIfAbsent(link, first -> time.nanos()) >= MAX_DETECTION_SKEW.toNanos();
+    }
+
+    private boolean reaches(MemberId member, List<MemberId> peers) {
+        Scrape scrape = scrapes.get(member);
+        return scrape != null && scrape.activePeers().containsAll(peers);
     }
 
     private static boolean reportsActivePeers(MemberObservation member) {
@@ -155,16 +204,21 @@ public final class LinkProbe {
         return scrape != null && scrape.reportsLost(peer);
     }
 
-    private void refresh(Map<MemberId, URI> followers, boolean onDemand) throws InterruptedException {
+    private void refresh(Map<MemberId, URI> sources, ClusterView cluster, boolean onDemand)
+            throws InterruptedException {
         long now = time.nanos();
         List<MemberId> due = new ArrayList<>();
         List<Callable<EtcdMetrics>> calls = new ArrayList<>();
-        followers.forEach((id, endpoint) -> {
+        sources.forEach((id, endpoint) -> {
             Scrape last = scrapes.get(id);
             if (last == null || !last.isCurrent(now, onDemand)) {
                 due.add(id);
                 calls.add(() -> EtcdMetrics.parse(
-                        http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::containsKey));
+                        http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT),
+                        now,
+                        peer -> cluster.find(peer)
+                                .filter(member -> cluster.liveness(member) != Liveness.DEAD)
+                                .isPresent()));
             }
         });
         if (due.isEmpty()) {
@@ -178,7 +232,7 @@ public final class LinkProbe {
             } catch (ExecutionException | CancellationException e) {
                 log.debug("Cannot read the metrics of member {}: {}", id.hex(), e.getMessage());
                 Scrape last = scrapes.get(id);
-                scrapes.put(id, new Scrape(now, false, last == null ? Map.of() : last.inactivePeers()));
+                scrapes.put(id, new Scrape(now, false, Set.of(), last == null ? Map.of() : last.inactivePeers()));
             }
         }
     }
@@ -191,6 +245,6 @@ public final class LinkProbe {
             InactivePeer known = last == null ? null : last.inactivePeers().get(peer);
             peers.put(peer, known == null ? new InactivePeer(now, probes) : known.update(now, probes));
         });
-        return new Scrape(now, true, peers);
+        return new Scrape(now, true, metrics.load().activePeers(), peers);
     }
 }

@@ -382,6 +382,7 @@ public final class ClusterProbe {
                 .members(list)
                 .listAge(confirmed ? Duration.ZERO : cache.list().isPresent() ? cache.listAge() : STORED_LIST_AGE)
                 .listAgeAtStart(confirmed ? Duration.ZERO : cache.listAgeAtStart())
+                .quorumSeen(confirmed || cache.isConfirmedSinceStart())
                 .missingInitialPeers(list.isPresent() ? List.of() : findMissingInitialPeers(time.after(CALL_TIMEOUT)))
                 .bootstrapping(stored.filter(StoredCluster::blank).isPresent() && isSilent(responses))
                 .localId(cache.localId())

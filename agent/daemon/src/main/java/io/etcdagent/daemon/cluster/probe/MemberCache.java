@@ -187,6 +187,10 @@ public final class MemberCache {
         return age.toMillis() < 1 ? Duration.ofMillis(1) : age;
     }
 
+    boolean isConfirmedSinceStart() {
+        return confirmedAtNanos - startedAtNanos > 0;
+    }
+
     /** Returns the part of {@link #listAge} that had passed when the agent started. */
     Duration listAgeAtStart() {
         return Duration.ofNanos(Math.max(0, startedAtNanos - confirmedAtNanos));

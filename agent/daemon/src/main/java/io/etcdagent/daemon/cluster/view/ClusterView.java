@@ -30,6 +30,7 @@ import java.util.stream.Stream;
  * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
  *     members have reported the same leader and term since the confirmation
  * @param listAgeAtStart the part of {@code listAge} that had passed when the agent started
+ * @param quorumSeen whether a quorum has confirmed the list since the agent started
  * @param localId the member that last responded at the local endpoint, unless it belongs to a different cluster or has
  *     since been found on another host. {@link HostIdentity} also considers etcd's settings and data
  * @param originalId the member that would be {@code localId}, had it not been found on another host
@@ -59,6 +60,7 @@ public record ClusterView(
         Optional<MemberList> members,
         Duration listAge,
         Duration listAgeAtStart,
+        boolean quorumSeen,
         Optional<MemberId> localId,
         Optional<MemberId> originalId,
         Set<MemberId> foreignAddresses,
@@ -432,6 +434,10 @@ public record ClusterView(
         boolean suspected = localId.filter(finding.suspects(this)::contains).isPresent();
         return switch (finding.symptom()) {
             case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT -> suspected;
+            case DISCONNECTED ->
+                localMember()
+                        .filter(local -> finding.explainsOutageOf(local, this))
+                        .isPresent();
             case PEER_URL_MISMATCH -> suspected && !waitsForOthers();
             // No amount of resources makes up for members that are down.
             case OPEN_FILES, SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected && quorum() != Quorum.LOST;
@@ -829,6 +835,7 @@ public record ClusterView(
                     view.members(),
                     view.listAge(),
                     view.listAgeAtStart(),
+                    view.quorumSeen(),
                     view.localId(),
                     view.originalId(),
                     view.foreignAddresses(),

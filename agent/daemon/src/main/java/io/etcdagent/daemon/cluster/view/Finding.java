@@ -200,7 +200,9 @@ public record Finding(
             return false;
         }
         return switch (symptom) {
-            case DISCONNECTED, FLAPPING, ELECTIONS, CRASHED, CLOCK_SKEW -> false;
+            case FLAPPING, ELECTIONS, CRASHED, CLOCK_SKEW -> false;
+            case DISCONNECTED ->
+                view.observation(other.id()).filter(MemberObservation::isReady).isEmpty();
             case CRASHING -> true;
             default -> is(Symptom.Category.FAULT) || view.liveness(other) == Liveness.ALIVE;
         };
@@ -353,14 +355,14 @@ public record Finding(
             case STRAY_MEMBER, CLUSTER_ID_MISMATCH -> "it is in another cluster";
             case DATA_UNREADABLE -> "its data is unreadable or unwritable";
             case DISK_FULL -> "its disk is full";
-            case DISK_FAILING -> "its disk is failing";
+            case DISK_FAILING -> "its disk has failed";
             case STOPPED, CHANGED_SINCE_EXIT -> "etcd is stopped";
             case KILLED -> "etcd was killed";
             case UNIT_MASKED -> "its unit is masked";
             case UNIT_UNUSABLE -> "its unit is missing or has a bad setting";
             case UNIT_SETUP_FAILED -> "systemd cannot run etcd";
-            case PORT_IN_USE -> "its port is in use";
-            case ADDRESS_NOT_AVAILABLE -> "its host does not have its listen address";
+            case PORT_IN_USE -> "its port was in use";
+            case ADDRESS_NOT_AVAILABLE -> "its host did not have its listen address";
             case TLS_FILES -> "etcd cannot load its TLS files";
             case CERTIFICATE_EXPIRED -> "its certificate has expired";
             case SETTINGS_REJECTED -> "etcd rejects its settings";
@@ -372,7 +374,7 @@ public record Finding(
             case START_LIMIT -> "etcd has exited too often";
             case DATA_DIR_NOT_SET, DATA_DIR_MISSING -> "etcd cannot create its data directory";
             case WAL_DIR_IS_MOUNT_POINT -> "its WAL directory is a mount point";
-            case DATABASE_LOCKED -> "its database file is locked";
+            case DATABASE_LOCKED -> "its database file was locked";
             case CORRUPT_AT_START, SUSPECTED_CORRUPT -> "its data may differ from that of its peers";
             case CRASHED_LOADING_DATA -> "etcd crashes while it loads its data";
             case NO_CERTIFICATE_FOR_HTTPS -> "it has no certificate for an HTTPS URL";
@@ -381,7 +383,7 @@ public record Finding(
             case INITIAL_CLUSTER_MISMATCH -> "its initial-cluster does not match the member list";
             case PEER_URL_MISMATCH -> "a peer URL in its settings differs from the member list";
             case BOOTSTRAP_PEERS_UNREACHABLE -> "it finds no cluster that it can join";
-            case HOST_NOT_FOUND -> "a host name does not resolve";
+            case HOST_NOT_FOUND -> "a host name did not resolve";
             case VERSION_TOO_OLD, V2_LEFTOVERS, REMOVAL_APPLIED_TWICE -> "its version of etcd cannot use its data";
             case QUORUM_UNKNOWN -> "its agent cannot query it";
             case PREFLIGHT -> "its settings or its data do not allow a start";

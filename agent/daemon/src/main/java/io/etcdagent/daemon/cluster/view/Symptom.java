@@ -99,9 +99,8 @@ public enum Symptom implements WireEnum {
             Category.IMPAIRMENT,
             DiagnosisId.PEER_UNREACHABLE,
             "etcd on {member} cannot connect to {peers}, although its host can"),
-    /** The link between two followers is lost, as their own etcd reports it. */
-    DISCONNECTED(
-            Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "etcd has no connection between {member} and {peers}"),
+    /** The link between two voters is lost, as their own etcd reports it. */
+    DISCONNECTED(Category.IMPAIRMENT, DiagnosisId.PEER_UNREACHABLE, "{member} and {peers} cannot reach each other"),
 
     CRASHING(Category.IMPAIRMENT, DiagnosisId.CRASHED, "etcd on {member} has exited {value} times in 5 min: {exit}"),
     SLOW_DISK(Category.IMPAIRMENT, DiagnosisId.SLOW_DISK, "The disk of {member} is slow: a write takes {value} ms"),

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Rejection;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -25,6 +26,7 @@ import io.etcdagent.protocol.Action.SearchLog;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
@@ -142,7 +144,7 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
             case UNREACHABLE, REFUSED -> openPort();
             case NO_RESPONSE -> List.of(there("TCP connects, but etcd does not answer. To read its log", Control.LOG));
             case ETCD_CANNOT_CONNECT -> restartIfCutOff(there("To read etcd's own error", Control.LOG));
-            case DISCONNECTED -> askOtherEnd();
+            case DISCONNECTED -> repairLink();
             case CRASHING, CRASHED ->
                 List.of(there(
                         finding.lastExit() == ServiceResult.OOM_KILL
@@ -175,15 +177,23 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
         };
     }
 
-    /** Refers to the hosts of a lost link. If the network were at fault, their probes would have found that. */
-    private List<Step> askOtherEnd() {
-        List<MemberId> others = finding.suspects(cluster).stream()
+    /** Names the network if this host cannot reach one end either. Otherwise the probes of the two hosts know more. */
+    private List<Step> repairLink() {
+        List<MemberId> ends = finding.suspects(cluster);
+        List<MemberId> others = ends.stream()
                 .filter(id -> !cluster.localId().equals(Optional.of(id)))
                 .toList();
-        return List.of(
-                at(others, Step.FIND_CAUSE),
-                there("If that shows no cause, etcd's log may. To read it", Control.LOG)
-                        .optional());
+        boolean silent = others.stream()
+                .flatMap(id -> cluster.find(id).stream())
+                .anyMatch(end -> cluster.liveness(end) == Liveness.UNKNOWN);
+        Step first = silent
+                ? Step.manual("Repair the network or the firewalls between " + Place.joinNames(hosts(ends)))
+                : at(others, Step.FIND_CAUSE);
+        Optional<Step> second = moveLeader("So that all members serve meanwhile")
+                .or(() -> Optional.of(there("If that shows no cause, etcd's log may. To read it", Control.LOG))
+                        .filter(log -> !silent));
+        return Stream.concat(Stream.of(first), second.map(Step::optional).stream())
+                .toList();
     }
 
     /** Advises a snapshot of each member and no replacement, because any of them may have the only complete data. */
@@ -298,6 +308,13 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
      * write waits for the leader, but only for the faster half of the followers.
      */
     private List<Step> moveLeaderAnd(Step step) {
+        return moveLeader("To speed up writes")
+                .map(move -> List.of(move, step.optional()))
+                .orElse(List.of(step));
+    }
+
+    /** Returns a leadership transfer, if the leader is a suspect and another voter can take over. */
+    private Optional<Step> moveLeader(String aim) {
         // etcdctl needs the leader's endpoint, even if that member is too slow to count as serving.
         List<URI> leader = cluster.observations().stream()
                 .filter(member -> member.isLeader()
@@ -319,16 +336,13 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
                                 .allMatch(other -> other.symptom().isEvidence()))
                 .filter(member -> !cluster.rolledBackMembers().containsKey(member.id()))
                 .min(Comparator.comparing(member -> !cluster.isServing(member)))
-                .map(voter -> List.of(
-                        Step.here(
-                                "To speed up writes, make " + names(List.of(voter.id())) + " the leader",
-                                EtcdctlCommand.of(endpoints, config)
-                                        .with(
-                                                "--command-timeout=30s",
-                                                "move-leader",
-                                                voter.id().hex())),
-                        step.optional()))
-                .orElse(List.of(step));
+                .map(voter -> Step.here(
+                        aim + ", make " + names(List.of(voter.id())) + " the leader",
+                        EtcdctlCommand.of(endpoints, config)
+                                .with(
+                                        "--command-timeout=30s",
+                                        "move-leader",
+                                        voter.id().hex())));
     }
 
     private Step there(String purpose, Action... actions) {

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.protocol.Action.Control;
@@ -90,7 +91,7 @@ final class PeerRows extends Rows {
                 .map(fix -> unexplained.isEmpty()
                         ? fix
                         : fix.or(Step.FIND_CAUSE.on(hosts(unexplained)).optional()))
-                .orElseGet(() -> isOnlyHidden(unexplained) ? checkClientAccess() : investigate(unexplained));
+                .orElseGet(() -> isOnlyHidden(unexplained) ? checkAccess(unexplained) : investigate(unexplained));
         if (needsJoin() && state.member().isPresent() && !isServing()) {
             // A join replaces only its own host's member, and needs all others.
             plan = state.process() == ProcessState.DOWN
@@ -104,6 +105,8 @@ final class PeerRows extends Rows {
         List<Member> lost = unhealthyOthers().stream()
                 .filter(member ->
                         isAbsent(member) || (hasAlarm(Alarm.Type.NOSPACE) && target.liveness(member) != Liveness.ALIVE))
+                .filter(member -> target.findingsAbout(member).stream()
+                        .noneMatch(finding -> finding.symptom() == Symptom.DISCONNECTED))
                 .toList();
         if (lost.size() == 1
                 && isServing()
@@ -147,10 +150,15 @@ final class PeerRows extends Rows {
                 Step.FIND_CAUSE.on(hosts(members)).optional());
     }
 
-    private static Plan checkClientAccess() {
-        return Plan.manualFix(Step.here(
-                "Other members work, but this agent cannot query them. Check their client URLs, their client ports and their certificates. To see what it uses",
-                ControlAgent.CHECK_CONFIG));
+    private Plan checkAccess(List<Member> members) {
+        return Plan.manualFix(
+                members.stream().allMatch(member -> target.liveness(member) == Liveness.UNKNOWN)
+                        ? Step.manual(
+                                "Other members work, but this host cannot reach them. Check the network, and the firewalls for "
+                                        + describePorts())
+                        : Step.here(
+                                "Other members work, but this agent cannot query them. Check their client URLs, their client ports and their certificates. To see what it uses",
+                                ControlAgent.CHECK_CONFIG));
     }
 
     /**

@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -55,6 +56,7 @@ class VitalsTest {
                         slowRequests,
                         cpuSeconds,
                         900,
+                        Set.of(),
                         inactivePeers,
                         Map.of(new RequestFailure("Put", "NotFound"), failedPuts))));
     }
