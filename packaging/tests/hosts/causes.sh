@@ -157,6 +157,63 @@ scenario_cause_is_restore_by_hand() {
 }
 
 # kubernetes-sigs/kubespray#6488
+# patroni#2523: the link between two of three sites fails. One end leads, and then neither.
+scenario_cause_is_lost_link() {
+    local name
+    assert make_leader host1 || return 1
+    assert drop_packets host1 host2 || return 1
+    assert drop_packets host2 host1 || return 1
+    for name in "${cluster_hosts[@]}"; do
+        shows_first_screen "$name" 'degraded: host1 and host2 cannot reach each other.' || return 1
+        assert output_lacks recover || return 1
+    done
+    assert exits_with 3 ctl host3 restart --dry-run || return 1
+    shows_first_screen host1 'Repair the network' || return 1
+    run_printed_step host1 move-leader || return 1
+    assert await 30 member_is_healthy host2 || return 1
+    for name in "${cluster_hosts[@]}"; do shows_first_screen "$name" 'host1 and host2 cannot reach each other.' || return 1; done
+    assert for_each_host flush_firewall || return 1
+    ends_incident
+}
+
+# apisix#10139: etcd was started, but never enabled.
+scenario_cause_is_unit_that_is_not_enabled() {
+    assert make_leader host1 || return 1
+    assert on_host host2 systemctl disable -q --now etcd || return 1
+    shows_first_screen host2 'etcd.service was stopped externally.' || return 1
+    assert reboot_host host2 || return 1
+    assert complete_reboot host2 || return 1
+    shows_first_screen host1 'its unit is not enabled' || return 1
+    shows_first_screen host2 'etcd.service is not enabled, and has not run since the boot.' || return 1
+    assert on_host host2 systemctl enable -q etcd || return 1
+    shows_first_screen host2 'etcd.service has not been started since the boot.' || return 1
+    assert on_host host2 systemctl disable -q etcd || return 1
+    shows_first_screen host2 'is not enabled' || return 1
+    run_printed_step host2 || return 1
+    assert on_host host2 systemctl is-enabled -q etcd || return 1
+    ends_incident
+}
+
+# metalk8s#152: a machine is gone, and its successor has the same name at another address.
+scenario_cause_is_successor_at_new_address() {
+    local old_address new_address=${all_addresses[-1]}
+    old_address=$(host_address host3)
+    assert make_leader host1 || return 1
+    assert host_crash host3 || return 1
+    find "$(host_root host3)$(data_directory)" "$(host_root host3)/var/lib/etcd-agent" -mindepth 1 -delete
+    sed -i "s/$old_address/$new_address/g; s/STATE=new/STATE=existing/" "$(host_root host3)/etc/default/etcd"
+    assert host_change_address host3 "$new_address" || return 1
+    assert install_certificates host3 || return 1
+    assert host_boot host3 || return 1
+    set_cluster_hosts "${cluster_hosts[@]}"
+    shows_first_screen host3 "If this host succeeds the one at $old_address" || return 1
+    expected_status=3 run_printed_step host3 || return 1
+    log "$output"
+    run_printed_step host3 host-lost || return 1
+    assert await_idle_cluster || return 1
+    assert hashes_are_equal
+}
+
 scenario_cause_is_firewall_at_first_start() {
     assert for_each_host reset_etcd_host || return 1
     assert for_each_host reject_both_ports || return 1

@@ -45,6 +45,13 @@ public final class Journalctl {
         return readTail(unit.value(), "--unit=" + unit, lines);
     }
 
+    /** Returns whether the unit, or systemd about it, has logged anything since the host booted. */
+    public boolean hasEntrySinceBoot(UnitName unit) throws SystemdException {
+        LineTail tail = new LineTail(1);
+        return !read(unit.value(), List.of("--boot", "--lines=1", "--unit=" + unit), tail)
+                || !tail.lines().isEmpty();
+    }
+
     /**
      * Returns the latest log lines of an invocation, oldest first. The list is empty if its log has been rotated away.
      */

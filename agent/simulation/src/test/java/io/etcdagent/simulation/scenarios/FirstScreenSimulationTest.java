@@ -12,6 +12,8 @@ import io.etcdagent.daemon.health.advice.RepairPlanner;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
 import io.etcdagent.protocol.RolloutKind;
@@ -229,6 +231,37 @@ class FirstScreenSimulationTest {
             assertTrue(report.reasons().get(1).local(), report::toString);
             assertEquals(2, messages(report, Impact.PROBLEM).size(), report::toString);
             assertEquals("etcd-agentctl start", commands(report).get(0));
+        });
+    }
+
+    @Test
+    void twoMembersWereStoppedBesideTheirAgents_neitherPointsToTheOther() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.host2.unit().stopManually();
+            cluster.host3.unit().stopManually();
+            cluster.fixture.settle();
+
+            for (SimulatedHost host : List.of(cluster.host2, cluster.host3)) {
+                assertEquals(
+                        "To start the member: etcd-agentctl start",
+                        NextStep.join(cluster.health(host).next()));
+            }
+        });
+    }
+
+    @Test
+    void memberDoesNotComeBackFromRestart_isRestartingOnNoHost() {
+        Scheduler.runMany(2, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            cluster.host3.unit().beforeStop(() -> cluster.host3.wipeData());
+            cluster.fixture.submit(cluster.host3, OperationRequest.of(OperationKind.RESTART));
+            cluster.fixture.awaitIdle(cluster.host3);
+
+            for (SimulatedHost host : cluster.fixture.hosts) {
+                String messages = messages(cluster.health(host), Impact.PROBLEM).toString();
+                assertTrue(messages.contains("host3 has not finished its restart"), messages);
+            }
         });
     }
 

@@ -92,7 +92,8 @@ public final class DisruptionRecord {
         /** Returns a phrase such as "is restarting", but never "is down", because the record cannot tell whether etcd runs. */
         public String describeState() {
             return switch (kind) {
-                case RESTART -> "is restarting";
+                case RESTART ->
+                    PhaseRules.hasReachedStart(kind, phase) ? "has not finished its restart" : "is restarting";
                 case DEFRAGMENT -> "is being defragmented";
                 case CLEAR_ALARM -> "is clearing the NOSPACE alarm";
                 case RECOVER -> "is being recovered";

@@ -14,6 +14,7 @@ import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Show;
@@ -131,8 +132,14 @@ final class HostRows extends Rows {
                     : startUnlessRestored(startUnit("To start etcd"));
         }
         // The agent operates only on a member whose ID it knows.
-        return startUnlessRestored(
-                state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd"));
+        Step start = state.cluster().localMember().isPresent() ? Steps.START : startUnit("To start etcd");
+        if (state.osError().equals(Optional.of(OsError.NOT_ENABLED))) {
+            start = Step.here(
+                    "To start it now and at every boot",
+                    Control.ENABLE,
+                    start.actions().get(0));
+        }
+        return startUnlessRestored(start);
     }
 
     /**
@@ -143,7 +150,8 @@ final class HostRows extends Rows {
         List<Member> stopped = otherVoters().stream()
                 .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
                 .toList();
-        if (stopped.isEmpty() || !target.couldElectLeaderWithoutWrites()) {
+        // An agent that has seen a quorum since its own start runs on a host that was not restored since.
+        if (stopped.isEmpty() || !target.couldElectLeaderWithoutWrites() || target.quorumSeen()) {
             return Plan.of(RepairAction.START, start);
         }
         return Plan.of(
@@ -151,7 +159,7 @@ final class HostRows extends Rows {
                 start.withPurpose("Unless this host was restored from a snapshot, start the member"),
                 Steps.START
                         .withPurpose(
-                                "If this host was restored, its vote could erase writes. To start the others first")
+                                "If this host was restored, its vote could erase writes. To start first those that were not")
                         .on(hosts(stopped))
                         .optional());
     }

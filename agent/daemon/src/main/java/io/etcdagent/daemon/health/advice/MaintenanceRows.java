@@ -35,9 +35,9 @@ final class MaintenanceRows extends Rows {
                     RepairAction.START,
                     Steps.START.withPurpose("Once the work is done").on(record.host()));
         }
+        String purpose = findCause(member.stream().toList()).isPresent() ? "To see the fix" : describePurpose(record);
         Plan plan = Plan.of(
-                RepairAction.DIAGNOSE,
-                Step.FIND_CAUSE.withPurpose(describePurpose(record)).on(record.host()));
+                RepairAction.DIAGNOSE, Step.FIND_CAUSE.withPurpose(purpose).on(record.host()));
         if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
                 .isPresent()) {
             return plan;

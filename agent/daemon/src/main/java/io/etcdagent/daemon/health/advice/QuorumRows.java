@@ -41,7 +41,7 @@ final class QuorumRows extends Rows {
         Plan plan = target.missingInitialPeers().isEmpty()
                 ? Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional())
                 : Plan.manualFix(
-                        bringBack(target.missingInitialPeers()),
+                        bringBack(target.missingInitialPeers(), true),
                         Steps.join(List.of()).optional());
         if (state.host().rebuildSource().isPresent()) {
             return plan.or(rebuild("Rebuild only if no member is left"));
@@ -141,7 +141,8 @@ final class QuorumRows extends Rows {
                 .toList();
         Step first = missing.isEmpty()
                 ? Step.here("The other members run, but the cause was not found. To read etcd's log", Control.LOG)
-                : bringBack(hosts(missing));
+                : bringBack(
+                        hosts(missing), missing.stream().anyMatch(voter -> target.liveness(voter) == Liveness.UNKNOWN));
         return silent.isEmpty()
                 ? Plan.manualFix(first)
                 : Plan.of(
@@ -150,7 +151,8 @@ final class QuorumRows extends Rows {
                         Step.FIND_CAUSE.on(hosts(silent)).asSequel());
     }
 
-    private Step bringBack(List<String> hosts) {
+    /** Mentions the network only if etcd may run on one of the hosts. A host that refuses connections has shown that it does not. */
+    private Step bringBack(List<String> hosts, boolean mayRun) {
         boolean needsAll = target.members()
                 .filter(list -> list.voters().size() == list.quorum())
                 .isPresent();
@@ -160,8 +162,10 @@ final class QuorumRows extends Rows {
                         + hosts.stream()
                                 .map(NextStep::sanitizeName)
                                 .collect(Collectors.joining(needsAll ? " and " : " or "))
-                        + ", which loses nothing. If etcd runs there, check the network and the firewalls for "
-                        + describePorts());
+                        + ", which loses nothing"
+                        + (mayRun
+                                ? ". If etcd runs there, check the network and the firewalls for " + describePorts()
+                                : ""));
     }
 
     /**

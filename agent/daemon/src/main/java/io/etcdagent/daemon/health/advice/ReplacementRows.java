@@ -5,6 +5,9 @@ import io.etcdagent.daemon.cluster.assessment.Assessment.Data;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Membership;
 import io.etcdagent.daemon.cluster.assessment.UniqueWrites.Level;
 import io.etcdagent.daemon.cluster.steps.Steps;
+import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
@@ -13,6 +16,7 @@ import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.util.List;
+import java.util.Optional;
 
 /** Plans for a host that needs a new member. */
 final class ReplacementRows extends Rows {
@@ -28,13 +32,35 @@ final class ReplacementRows extends Rows {
             return stopServingMember();
         }
         if (state.membership() == Membership.AMBIGUOUS) {
-            return Plan.manualFix(state.peerUrlChange()
+            Step correct = state.peerUrlChange()
                     .map(change -> PeerUrlPlanner.updateMemberList(state, change))
                     .orElseGet(() -> Step.here(
                             "Correct ETCD_NAME or ETCD_INITIAL_ADVERTISE_PEER_URLS to match the member list",
-                            Show.MEMBERS)));
+                            Show.MEMBERS));
+            return findLostNamesake()
+                    .map(lost -> Plan.of(
+                                    RepairAction.JOIN,
+                                    Steps.replace(target, lost)
+                                            .withPurpose("If this host succeeds the one at "
+                                                    + UrlHost.of(lost.peerUrls().get(0))
+                                                    + ", which is permanently lost"))
+                            .or(correct.afterClause("Otherwise").optional()))
+                    .orElseGet(() -> Plan.manualFix(correct));
         }
         return chooseReplacement().unlessRefusedBy(needsJoin() ? gates.join() : gates.recover());
+    }
+
+    /** Returns the member that is down at another address, if this host has its name but none of its data. */
+    private Optional<Member> findLostNamesake() {
+        return state.otherMembers().stream()
+                .filter(member -> state.data() == Data.ABSENT || state.data() == Data.OTHER_CLUSTER)
+                .filter(member -> state.host()
+                        .config()
+                        .filter(config -> config.settings().name().value().equals(member.name()))
+                        .isPresent())
+                .filter(member -> target.liveness(member) != Liveness.ALIVE
+                        && gates.joinOfOtherHost(Optional.of(member)).isEmpty())
+                .findFirst();
     }
 
     private Plan chooseReplacement() {

@@ -95,8 +95,9 @@ abstract class Rows {
     }
 
     Plan readLog() {
-        return Plan.manualFix(
-                Step.here("The cause was not found. etcd may still be starting. To read its log", Control.LOG));
+        return Plan.manualFix(Step.here(
+                (state.starting() ? "etcd is still starting." : "The cause was not found.") + " To read its log",
+                Control.LOG));
     }
 
     boolean hasRemedy(Urgency urgency) {

@@ -83,7 +83,7 @@ final class Assessor {
                 evidence.isStarting(),
                 context.intent(),
                 examined,
-                assessor.remedy(membership),
+                assessor.remedy(membership, data),
                 context.disruption(),
                 context.refusingPeers(),
                 context.peerUrlTaken(),
@@ -306,7 +306,7 @@ final class Assessor {
      * Returns the most urgent manual fix. A fault that is not the cause counts only if it would also fail the next
      * start, with whatever data.
      */
-    private Optional<Remedy> remedy(Membership membership) {
+    private Optional<Remedy> remedy(Membership membership, Data data) {
         boolean settingsPending = context.preflight()
                 .peerSettings()
                 .filter(PeerSettings::isPending)
@@ -320,7 +320,10 @@ final class Assessor {
         }
         // No value of ETCD_INITIAL_CLUSTER lets a host join that has not been added.
         boolean unlisted = membership == Membership.NONE || membership == Membership.REMOVED;
+        // A new host that has a member's name may be meant to take its place. The planner offers both.
+        boolean namesake = membership == Membership.AMBIGUOUS && data == Data.ABSENT;
         return matches.stream()
+                .filter(match -> !(namesake && match.failure().id() == DiagnosisId.PEER_URL_MISMATCH))
                 .filter(match -> !(unlisted && match.failure().id() == DiagnosisId.INITIAL_CLUSTER_MISMATCH))
                 .flatMap(match -> {
                     Failure failure = match.failure();

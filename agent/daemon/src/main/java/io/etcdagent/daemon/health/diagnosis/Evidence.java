@@ -42,6 +42,7 @@ import java.util.stream.Collectors;
  * @param localConfig etcd's settings; empty if they are unavailable
  * @param disk the member's data; empty if its location is unknown
  * @param change a file change after etcd exited, which invalidates the log as evidence
+ * @param missedStart why the unit has not run since the host booted; empty if it has
  * @param lastOperation the latest operation of this agent
  * @param skippedChecks the checks that could not be performed, each with the reason
  */
@@ -52,6 +53,7 @@ record Evidence(
         Optional<DiskEvidence> disk,
         EtcdLog log,
         Optional<FileChange> change,
+        Optional<OsError> missedStart,
         Optional<LastOperation> lastOperation,
         Context context,
         List<String> skippedChecks) {

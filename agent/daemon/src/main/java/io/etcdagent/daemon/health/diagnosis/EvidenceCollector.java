@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -57,6 +58,7 @@ public record EvidenceCollector(
                         noLog,
                         Optional.empty(),
                         Optional.empty(),
+                        Optional.empty(),
                         context,
                         List.of()),
                 false);
@@ -89,7 +91,24 @@ public record EvidenceCollector(
                         .filter(found -> !found.data().isAbsent()
                                 || config.settings().dataDirectory().certain()));
         disk.flatMap(DiskEvidence::walError).ifPresent(skippedChecks::add);
-        return new Evidence(node, observation, member, disk, log, change, lastOperation.get(), context, skippedChecks);
+        Optional<OsError> missedStart = unitState != null
+                        && unitState.isDown()
+                        && unitState.invocationId().isEmpty()
+                ? findMissedStart()
+                : Optional.empty();
+        return new Evidence(
+                node, observation, member, disk, log, change, missedStart, lastOperation.get(), context, skippedChecks);
+    }
+
+    private Optional<OsError> findMissedStart() {
+        try {
+            return unit.wasStartedSinceBoot()
+                    ? Optional.empty()
+                    : Optional.of(unit.mayStartAtBoot() ? OsError.NOT_STARTED : OsError.NOT_ENABLED);
+        } catch (UnitException e) {
+            // The skipped checks already say that the log or the unit cannot be read.
+            return Optional.empty();
+        }
     }
 
     private static boolean mayBeDatabaseCrash(InvocationLog invocation) {

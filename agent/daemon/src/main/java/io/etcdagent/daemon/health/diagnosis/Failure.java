@@ -39,7 +39,7 @@ record Failure(
         List<Condition> preconditions,
         List<Condition> proof,
         List<Condition> exclusions,
-        String description,
+        Function<Evidence, String> description,
         @Nullable String explanation,
         List<Advice> advice,
         boolean retry,
@@ -95,7 +95,7 @@ record Failure(
         private boolean retry;
         private List<Condition> preconditions = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
-        private String description = "";
+        private Function<Evidence, String> description = evidence -> "";
         private @Nullable String explanation;
 
         Builder(DiagnosisId id, Severity severity) {
@@ -126,6 +126,11 @@ record Failure(
         }
 
         Builder describe(String text) {
+            return describe(evidence -> text);
+        }
+
+        /** Sets a description that says which of several cases the evidence shows. */
+        Builder describe(Function<Evidence, String> text) {
             description = text;
             return this;
         }

@@ -26,7 +26,9 @@ import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.Redaction;
+import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.health.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.health.resources.Thresholds;
 import io.etcdagent.daemon.host.systemd.LogLine;
@@ -35,7 +37,6 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
-import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.ReadDatabase;
@@ -100,10 +101,16 @@ final class FailureCatalog {
                     .build("Do not unmask the unit while maintenance on its data is in progress.", NOT_RECOMMENDED),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
-                    .describe("systemd cannot load {unit}, which is missing or has a bad setting.")
-                    .nextStep("Correct the unit file or its drop-ins. To see the error", Control.STATUS)
-                    .manualStep(
-                            "If etcd runs in another unit, set ETCD_AGENT_UNIT in /etc/default/etcd-agent and restart etcd-agent.")
+                    .describe(evidence -> isUnitMissing(evidence)
+                            ? "systemd has no unit {unit}."
+                            : "systemd cannot load {unit}, which has a bad setting.")
+                    .nextStep(evidence -> List.of(
+                            isUnitMissing(evidence)
+                                    ? Step.here(
+                                            "Install the unit, or name etcd's unit in ETCD_AGENT_UNIT and restart etcd-agent. To find it",
+                                            new Shell("systemctl list-unit-files '*etcd*'"))
+                                    : Step.here(
+                                            "Correct the unit file or its drop-ins. To see the error", Control.STATUS)))
                     .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
             // Precedes the failures whose advice is to start etcd, because this member must not be started.
             failure(DiagnosisId.WIPED, FATAL)
@@ -117,8 +124,6 @@ final class FailureCatalog {
                             DiskEvidence::walCorrupt,
                             DiskEvidence::directoryUnreadable)
                     .describe("The data of {member} is missing.")
-                    .explain(
-                            "The data directory was emptied, its volume is not mounted, or the settings point to another path.")
                     .build(
                             "Do not start etcd: without its data, it could bootstrap an empty cluster or vote twice.",
                             RECOMMENDED),
@@ -132,8 +137,9 @@ final class FailureCatalog {
             failure(DiagnosisId.KILLED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
-                    .describe("{member} is down because its process was killed{unitError}.")
-                    .explain("A SIGKILL comes from another process or from the kernel's OOM killer.")
+                    .describe(evidence -> isOutOfMemory(evidence)
+                            ? "{member} is down because the kernel killed it when it ran out of memory."
+                            : "{member} is down because its process was killed{unitError}.")
                     .nextStep(FailureCatalog::findSignalSource)
                     .thenRetry()
                     .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
@@ -159,7 +165,7 @@ final class FailureCatalog {
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
                     .unless(ClusterEvidence::lostWrites, Evidence::unitSetupFailed)
-                    .describe("{member} is down because {unit} was stopped externally or was never started.")
+                    .describe(FailureCatalog::describeStop)
                     .build("Do not replace the member only because it is stopped.", NOT_RECOMMENDED),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
@@ -259,8 +265,11 @@ final class FailureCatalog {
                     .logPatterns("database file \\(.*\\) of the backend is missing")
                     .preconditions(
                             Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseBehindSnapshot)
-                    .describe("The database file of {member} is missing or older than its latest snapshot.")
-                    .explain("The usual causes are a power failure or a file that was removed or restored.")
+                    .describe(evidence -> evidence.disk()
+                                    .filter(disk -> !disk.databaseExists())
+                                    .isPresent()
+                            ? "The database file of {member} is missing."
+                            : "The database file of {member} is older than its latest snapshot.")
                     .build("Do not delete *.snap files to work around this: entries would be lost.", RECOMMENDED),
             // Precedes DATA_UNREADABLE, because etcd reports a full disk at startup as an inaccessible directory.
             failure(DiagnosisId.DISK_FULL, FATAL)
@@ -277,7 +286,7 @@ final class FailureCatalog {
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "structure needs cleaning")
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
-                    .describe("The disk that holds {data} is failing{error}.")
+                    .describe("The disk that holds {data} has failed{error}.")
                     .nextStep(CHECK_DISK)
                     .nextStep("Repair or replace the disk. Then", Show.PROGRESS)
                     .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
@@ -292,8 +301,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::notServing, DiskEvidence::directoryUnreadable)
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
                     .describe("etcd on {member} cannot read or write {data}{error}{owner}.")
-                    .explain(
-                            "The mount, the file owner, the file mode, SELinux or AppArmor can deny access. Files that root has copied often have the wrong owner.")
+                    .explain("SELinux and AppArmor can deny access too.")
                     .nextStep(evidence -> relieveHostOr(evidence, correctOwner(evidence)))
                     .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
@@ -301,8 +309,7 @@ final class FailureCatalog {
                     .logPatterns("db file is flocked by another process, or taking too long")
                     .logPatterns("another etcd process is using \"\" and holds the file lock")
                     .logPatterns("fileutil: file already locked")
-                    .describe(
-                            "Another process, such as a second etcd or a tool, has locked the database file of {member}.")
+                    .describe("etcd on {member} found its database file locked by another process.")
                     .explain("etcd waits for the lock indefinitely.")
                     .nextStep(
                             "Find the process and stop it",
@@ -362,7 +369,7 @@ final class FailureCatalog {
                     .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
-                    .describe("A host name in the peer URLs of {member} does not resolve.")
+                    .describe("etcd on {member} could not resolve a host name in its peer URLs.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
                     .nextStep("Correct DNS, /etc/hosts or the URL. To test the result", FailureCatalog::resolvePeers)
                     .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
@@ -372,10 +379,6 @@ final class FailureCatalog {
                     .logPatterns("illegal v2store content")
                     .describe("This etcd version cannot start because the WAL of {member} contains v2 API data.")
                     .explain("etcd 3.6 removed the v2 store and rejects data that it cannot migrate.")
-                    .nextStep(Step.here(
-                                    "If a rollout is upgrading the cluster, abort it first",
-                                    Call.of(Call.Kind.ABORT_ROLLOUT))
-                            .optional())
                     .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")
                     .thenRetry()
                     .build(
@@ -387,10 +390,7 @@ final class FailureCatalog {
                     .logPatterns(INCOMPATIBLE_CLUSTER)
                     .describe("The installed etcd is older than the cluster version.")
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
-                    .nextStep(
-                            "Install the version that the other members run. To compare them",
-                            Show.MEMBERS,
-                            new Shell("etcd --version"))
+                    .nextStep(FailureCatalog::installClusterVersion)
                     .thenRetry()
                     .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
 
@@ -415,7 +415,7 @@ final class FailureCatalog {
                     .describe("ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain(
                             "A joining member validates the setting against the member list, including members that were added but never started.")
-                    .nextStep("List every member in the setting. To compare them", Show.MEMBERS, Control.SETTINGS)
+                    .nextStep("List every member in the setting", Control.SETTINGS)
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
                     .logPatterns("PeerURLs: no match found for existing member")
@@ -423,16 +423,14 @@ final class FailureCatalog {
                     .logPatterns("error validating peerURLs ")
                     .describe("A peer URL in ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain("A joining member resolves the host names and compares every URL.")
-                    .nextStep(
-                            "Correct the setting. To list the peer URLs",
-                            evidence -> evidence.etcdctl("member", "list"))
+                    .nextStep("Correct the setting", Control.SETTINGS)
                     .nextStep(Step.at(Place.OPERATOR_CHOOSES, "If another member has a new address", Show.CAUSE)
                             .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
                     .logPatterns("cannot fetch cluster info from peer urls")
                     .logPatterns("could not retrieve cluster information from the given (?i:urls)")
-                    .describe("{member} cannot join because none of its peers is reachable.")
+                    .describe("{member} could not join, because it reached none of its peers.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
                     .nextStep(Step.here("To check the peers", Show.CAUSE).on(Place.OTHER_HOSTS))
                     .nextStep("Test the connection from this host", FailureCatalog::contactPeer)
@@ -481,10 +479,16 @@ final class FailureCatalog {
             // TLS
             failure(DiagnosisId.CERTIFICATE_EXPIRED, BLOCKING)
                     .provenBy(Evidence::certificateInvalid)
-                    .describe("A certificate has expired or is not yet valid.")
-                    .nextStep(
-                            "Check the clock, then renew the certificate; etcd needs no restart. To list the files",
-                            ControlAgent.CHECK_CONFIG)
+                    .describe(evidence -> isCertificateEarly(evidence)
+                            ? "etcd's certificate is not yet valid."
+                            : "etcd's certificate has expired.")
+                    .nextStep(evidence -> List.of(
+                            isCertificateEarly(evidence)
+                                    ? Step.here(
+                                            "Correct the clock, here or where it was issued", new Shell("timedatectl"))
+                                    : Step.here(
+                                            "Renew the certificate; etcd needs no restart. To list the files",
+                                            ControlAgent.CHECK_CONFIG)))
                     .nextStep(Step.manual(Thresholds.CA_ROTATION_GUIDE).optional())
                     .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
 
@@ -494,7 +498,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::stalled, Evidence::quorumWithoutMember)
                     .describe("{member} runs, but does not follow the leader.")
                     .explain(
-                            "It may be receiving a snapshot or defragmenting, or its disk or network may be slow. If a majority of the members lost data, its log has diverged and it will never catch up.")
+                            "It may be receiving a snapshot or defragmenting. If a majority of the members lost data, its log has diverged and it will never catch up.")
                     .nextStep("Wait if etcd's log shows that the member is catching up", Control.LOG)
                     .thenRetry()
                     .build("Do not wipe {data}: it may have writes that the cluster lacks.", OPERATOR_DECISION),
@@ -549,8 +553,9 @@ final class FailureCatalog {
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData)
-                    .describe(
-                            "etcd exited before opening its data, so the cause is in its settings or on its host{error}.")
+                    .describe(evidence -> ExitEvidence.osError(evidence).isPresent()
+                            ? "etcd on {member} could not start{error}."
+                            : "etcd on {member} has rejected its settings.")
                     .nextStep(evidence -> relieveHostOr(
                             evidence, List.of(Step.here("Correct the error shown in the log line", Control.SETTINGS))))
                     .thenRetry()
@@ -572,8 +577,13 @@ final class FailureCatalog {
                     .nextStep(evidence -> relieveHostOr(
                             evidence,
                             List.of(
-                                    Step.here("If the log line refers to a setting, correct it", Control.SETTINGS),
-                                    Step.here("Otherwise, read the preceding log lines", Control.LOG))))
+                                    mentionsSetting(evidence)
+                                                    || ExitEvidence.osError(evidence)
+                                                            .isPresent()
+                                            ? Step.here("Correct what the log line refers to", Control.SETTINGS)
+                                            : Step.here(
+                                                    "The cause was not found. To read the preceding log lines",
+                                                    Control.LOG))))
                     .thenRetry()
                     .build("Do not wipe {data} until you know the cause.", OPERATOR_DECISION));
 
@@ -733,6 +743,9 @@ final class FailureCatalog {
     }
 
     private static List<Step> findSignalSource(Evidence evidence) {
+        if (isOutOfMemory(evidence)) {
+            return List.of(Step.here("Give etcd more memory. To see its limit", Control.MEMORY_LIMIT));
+        }
         return List.of(
                 evidence.unitError().isPresent()
                         ? Step.here("Check etcd's binary, and the limits and filters of its unit", Control.SETTINGS)
@@ -740,6 +753,47 @@ final class FailureCatalog {
                                 "Find the cause",
                                 new Shell("journalctl -k --grep 'out of memory|oom' | tail -n 20"),
                                 Control.STATUS));
+    }
+
+    private static boolean isOutOfMemory(Evidence evidence) {
+        return unitResult(ServiceResult.OOM_KILL).evaluate(evidence).isMet();
+    }
+
+    private static boolean isCertificateEarly(Evidence evidence) {
+        return evidence.localConfig()
+                .flatMap(LocalMember::serverCertificate)
+                .flatMap(CertificateFile::first)
+                .filter(info -> evidence.observation().observedAt().isBefore(info.notBefore()))
+                .isPresent();
+    }
+
+    private static boolean mentionsSetting(Evidence evidence) {
+        String line = ExitEvidence.exitLine(evidence).map(EtcdLog::quote).orElse("");
+        return evidence.localConfig()
+                .filter(config -> !config.settings().findMentioned(line).isEmpty())
+                .isPresent();
+    }
+
+    private static boolean isUnitMissing(Evidence evidence) {
+        return unitFailure(UnitException.Kind.NOT_FOUND).evaluate(evidence).isMet();
+    }
+
+    private static String describeStop(Evidence evidence) {
+        return "{member} is down because {unit} "
+                + evidence.missedStart()
+                        .map(reason -> reason == OsError.NOT_ENABLED
+                                ? "is not enabled, and has not run since the boot."
+                                : "has not been started since the boot.")
+                        .orElse("was stopped externally.");
+    }
+
+    private static List<Step> installClusterVersion(Evidence evidence) {
+        String version = evidence.cluster()
+                .statuses()
+                .map(status -> "etcd " + status.version() + ", which")
+                .findFirst()
+                .orElse("the version that");
+        return List.of(Step.manual("Install " + version + " the other members run"));
     }
 
     /** Returns the steps for an error of the operating system whose remedy is the same wherever etcd has met it. */

@@ -84,7 +84,7 @@ final class FailureMatcher {
         }
 
         String describe(Evidence evidence) {
-            return evidence.expand(failure.description());
+            return evidence.expand(failure.description().apply(evidence));
         }
 
         /**
@@ -93,6 +93,9 @@ final class FailureMatcher {
         Optional<OsError> osError(Evidence evidence) {
             if (failure.id() == DiagnosisId.UNIT_SETUP_FAILED || failure.id() == DiagnosisId.KILLED) {
                 return evidence.unitError();
+            }
+            if (failure.id() == DiagnosisId.STOPPED) {
+                return evidence.missedStart();
             }
             boolean quotesExit =
                     line.isPresent() && failure.severity() == Severity.FATAL && failure.kind() != Kind.DATA;

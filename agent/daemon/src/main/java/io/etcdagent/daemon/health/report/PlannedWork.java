@@ -15,6 +15,7 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
@@ -76,6 +77,10 @@ public final class PlannedWork {
                         .anyMatch(turn -> turn.id().equals(record.memberId())));
         String context = rollout.map(RolloutView::describeProgress).orElseGet(record::describeOrigin);
         String state = record.isCompletedStop() ? describeStop(member, view) : record.describeState();
+        if (record.kind() == OperationKind.RESTART
+                && member.filter(view::isServing).isPresent()) {
+            state = "is restarting";
+        }
         return Concern.of(
                         DiagnosisId.MAINTENANCE,
                         member.stream().allMatch(view::isServing)

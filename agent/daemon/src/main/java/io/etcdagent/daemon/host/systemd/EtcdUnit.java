@@ -97,6 +97,11 @@ public interface EtcdUnit {
         return true;
     }
 
+    /** Returns false if nothing has tried to start the unit since the host booted. */
+    default boolean wasStartedSinceBoot() throws UnitException {
+        return true;
+    }
+
     /** Returns why etcd or the agent would not start at boot, with the step that changes it. */
     default Optional<Notice> findBootObstacle() throws UnitException {
         throw new UnitException("etcd is not a systemd unit");

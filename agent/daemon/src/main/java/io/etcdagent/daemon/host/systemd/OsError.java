@@ -44,6 +44,8 @@ public enum OsError {
     ENVIRONMENT_FILE(303, "an EnvironmentFile= cannot be read"),
     START_PRE(304, "ExecStartPre= has failed"),
     START_POST(305, "ExecStartPost= has failed"),
+    NOT_ENABLED(306, "its unit is not enabled, and has not run since the boot"),
+    NOT_STARTED(307, "nothing has started it since the boot"),
 
     // Signals from the kernel, numbered as in signal(7), plus SIGNAL_OFFSET.
     SIGILL(404, "illegal instruction (SIGILL)"),

@@ -176,6 +176,16 @@ public final class SystemdUnit implements EtcdUnit {
         return enablement.mayStartAtBoot();
     }
 
+    /** {@inheritDoc} Asks the journal, because systemd forgets a stopped unit that nothing refers to. */
+    @Override
+    public boolean wasStartedSinceBoot() throws UnitException {
+        try {
+            return journalctl.hasEntrySinceBoot(unit);
+        } catch (SystemdException e) {
+            throw new UnitException(e);
+        }
+    }
+
     @Override
     public Optional<Notice> findBootObstacle() throws UnitException {
         return new BootCheck(systemctl).findObstacle(unit);

@@ -24,6 +24,7 @@ import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -63,6 +64,7 @@ public final class EvidenceFixture {
     private Optional<DiskEvidence> disk =
             Optional.of(disk(DirectoryState.NOT_EMPTY, 3, OptionalLong.of(100), AMPLE_FREE_BYTES));
     private Optional<CertificateInfo> certificate = Optional.empty();
+    private Optional<OsError> missedStart = Optional.empty();
     private Optional<LastOperation> lastOperation = Optional.empty();
     private Map<MemberId, Mark> marks = Map.of();
     private final Map<String, String> settingValues = new HashMap<>(Map.of(
@@ -204,6 +206,11 @@ public final class EvidenceFixture {
     }
 
     /** Gives m1 intact files whose database records the alarm CORRUPT. */
+    EvidenceFixture missedStart(OsError reason) {
+        missedStart = Optional.of(reason);
+        return this;
+    }
+
     EvidenceFixture storedCorruptAlarm() {
         return files(PRESENT, /* corruptAlarm= */ true, /* blank= */ false);
     }
@@ -335,6 +342,7 @@ public final class EvidenceFixture {
                 disk,
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog), startFailure),
                 Optional.empty(),
+                missedStart,
                 lastOperation,
                 new Context(
                         intent,

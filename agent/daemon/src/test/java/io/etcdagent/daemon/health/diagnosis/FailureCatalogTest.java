@@ -104,15 +104,15 @@ final class FailureCatalogTest {
         assertTrue(
                 failure.id().wireName().matches("[a-z0-9]+(-[a-z0-9]+)*"),
                 failure.id().wireName());
-        for (String sentence : List.of(failure.description(), failure.warning())) {
+        Evidence evidence = EvidenceFixture.of(3).evidence();
+        for (String sentence : List.of(failure.description().apply(evidence), failure.warning())) {
             assertTrue(sentence.matches("(?:[A-Z{]|etcd|systemd).*\\."), sentence);
         }
         assertTrue(failure.explanation() == null || failure.explanation().endsWith("."), failure.explanation());
         assertTrue(!failure.retry() || !failure.advice().isEmpty(), failure.id().wireName());
-        Evidence evidence = EvidenceFixture.of(3).evidence();
         Stream.concat(
                         Stream.of(
-                                        failure.description(),
+                                        failure.description().apply(evidence),
                                         Objects.requireNonNullElse(failure.explanation(), ""),
                                         failure.warning())
                                 .map(evidence::expand),

@@ -52,6 +52,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.daemon.health.advice.RepairPlanner;
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -517,7 +518,7 @@ final class FailureMatcherTest {
     }
 
     @Test
-    void diagnose_v2Data_suggestsAbortingRollout() {
+    void diagnose_v2Data_suggestsPreviousVersion() {
         DiagnosisReport diagnosis = assertFindings(
                 List.of(V2_LEFTOVERS),
                 crashLooping(3, 2)
@@ -528,8 +529,32 @@ final class FailureMatcherTest {
                                 "panic: detected disallowed v2 WAL for stage"));
 
         assertEquals(RecoveryAdvice.NOT_RECOMMENDED, cause(diagnosis).recovery());
-        assertInOrder(steps(diagnosis), "etcd-agentctl rollout abort", "etcd-agentctl start");
+        assertInOrder(steps(diagnosis), "Reinstall the previous", "etcd-agentctl start");
         assertFalse(steps(diagnosis).matches("(?s).*(etcdutl|recover).*"));
+    }
+
+    @Test
+    void diagnose_stoppedUnit_saysWhy() {
+        UnitState inactive = ClusterFixture.unit(UnitState.ActiveState.INACTIVE, Optional.empty());
+        List<DiagnosisId> stopped = List.of(DiagnosisId.STOPPED);
+
+        DiagnosisReport byHand = assertFindings(stopped, EvidenceFixture.down(3, inactive));
+        DiagnosisReport disabled =
+                assertFindings(stopped, EvidenceFixture.down(3, inactive).missedStart(OsError.NOT_ENABLED));
+        DiagnosisReport enabled =
+                assertFindings(stopped, EvidenceFixture.down(3, inactive).missedStart(OsError.NOT_STARTED));
+
+        assertEquals(
+                "m1 is down because etcd.service was stopped externally.",
+                cause(byHand).message());
+        assertEquals(
+                "m1 is down because etcd.service is not enabled, and has not run since the boot.",
+                cause(disabled).message());
+        assertEquals(
+                "m1 is down because etcd.service has not been started since the boot.",
+                cause(enabled).message());
+        assertInOrder(steps(disabled), "systemctl enable", "&& etcd-agentctl start");
+        assertFalse((steps(byHand) + steps(enabled)).contains("enable"));
     }
 
     @Test

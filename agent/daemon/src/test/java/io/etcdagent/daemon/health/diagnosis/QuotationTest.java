@@ -121,7 +121,7 @@ final class QuotationTest {
                         List.of(command("/bin/docker", "yes", "code=exited ; status=1")),
                         "etcd.service: Failed at step USER spawning /bin/etcd: No such process"));
 
-        assertEquals("m1 is down because its port is in use.", cause.message());
+        assertEquals("m1 is down because its port was in use.", cause.message());
     }
 
     @ParameterizedTest
@@ -252,7 +252,8 @@ final class QuotationTest {
         assertNamedEverywhere("ExecStartPre=", failed("exit-code", 0).systemdSays(commands, List.of(), journal));
         assertNamedEverywhere("ExecStartPost=", failed("exit-code", 15).systemdSays(List.of(), commands, journal));
         assertNamedEverywhere(
-                "port is in use", exitedWith("bind: address already in use").systemdSays(List.of(), commands, journal));
+                "port was in use",
+                exitedWith("bind: address already in use").systemdSays(List.of(), commands, journal));
     }
 
     @Test
