@@ -19,6 +19,7 @@ import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -206,7 +207,7 @@ public final class RebuildScreen implements Operator {
                 lines.add(Color.YELLOW.apply(
                         "The cluster is working. It is stopped only once the backup is restored and tested."));
             }
-            lines.add("Any writes after revision " + source.data().revision() + " will be lost."
+            lines.add(BackupName.describeLoss(request, source.data().revision(), ctl.now()) + "."
                     + (plan.presentRevision() > 1
                             ? " The members' data has reached revision " + plan.presentRevision()
                                     + ", and is kept aside on each host."

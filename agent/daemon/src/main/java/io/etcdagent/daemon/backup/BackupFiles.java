@@ -20,6 +20,7 @@ import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.PinnedPath;
 import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
@@ -35,20 +36,14 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.time.DateTimeException;
 import java.time.Duration;
 import java.time.Instant;
-import java.time.ZoneOffset;
-import java.time.format.DateTimeFormatter;
 import java.util.Comparator;
 import java.util.List;
-import java.util.Locale;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Consumer;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -82,12 +77,6 @@ public class BackupFiles {
 
     private static final String CHOOSE_ANOTHER_DIRECTORY =
             " Set ETCD_AGENT_BACKUP_DIR in /etc/default/etcd-agent to another path, then run: " + ADAPT_COMMAND;
-
-    private static final String CORRUPT_SUFFIX = ".corrupt";
-    private static final Pattern NAME_PATTERN =
-            Pattern.compile("etcd-(\\d{8}T\\d{6}Z)-r(\\d{1,18})\\.db(" + Pattern.quote(CORRUPT_SUFFIX) + ")?");
-    private static final DateTimeFormatter TIME_FORMAT =
-            DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'", Locale.ROOT).withZone(ZoneOffset.UTC);
 
     /**
      * A backup file.
@@ -150,17 +139,17 @@ public class BackupFiles {
     }
 
     private static Optional<Backup> parse(Path file) {
-        Matcher matcher = NAME_PATTERN.matcher(String.valueOf(file.getFileName()));
+        BackupName name = BackupName.parse(file.toString()).orElse(null);
         try {
-            return matcher.matches()
-                    ? Optional.of(new Backup(
+            return name == null
+                    ? Optional.empty()
+                    : Optional.of(new Backup(
                             file,
-                            TIME_FORMAT.parse(matcher.group(1), Instant::from),
-                            Long.parseLong(matcher.group(2)),
+                            name.startedAt(),
+                            name.revision(),
                             SafeFiles.readAttributes(file).size(),
-                            matcher.group(3) != null))
-                    : Optional.empty();
-        } catch (DateTimeException | IOException e) {
+                            name.corrupt()));
+        } catch (IOException e) {
             return Optional.empty();
         }
     }
@@ -270,7 +259,7 @@ public class BackupFiles {
             }
             VerifiedSnapshot snapshot = new SnapshotFile(tempFile, time).take(member, onProgress);
             MvccStore.Info info = verifyTempFile(member);
-            Path file = directory.resolve("etcd-" + TIME_FORMAT.format(startedAt) + "-r" + info.revision() + ".db");
+            Path file = directory.resolve(BackupName.format(startedAt, info.revision()));
             SafeFiles.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncParent(file);
             evictFromPageCache(file);
@@ -420,11 +409,11 @@ public class BackupFiles {
         } catch (IOException e) {
             throw new SnapshotException("Cannot read backup " + backup.file() + ": " + FileErrors.describe(e), e);
         } catch (SnapshotException e) {
-            Path corruptFile = backup.file().resolveSibling(backup.name() + CORRUPT_SUFFIX);
+            Path corruptFile = backup.file().resolveSibling(backup.name() + BackupName.CORRUPT_SUFFIX);
             String renameNote;
             try {
                 SafeFiles.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
-                renameNote = " and was renamed with the suffix '" + CORRUPT_SUFFIX + "'";
+                renameNote = " and was renamed with the suffix '" + BackupName.CORRUPT_SUFFIX + "'";
             } catch (IOException ignored) {
                 renameNote = " and could not be renamed";
             }

@@ -25,6 +25,7 @@ import io.etcdagent.daemon.operation.gates.GateResult;
 import io.etcdagent.daemon.operation.gates.StopGates;
 import io.etcdagent.daemon.recover.LossGate;
 import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.GateView.RetryOption;
@@ -205,11 +206,15 @@ public final class RebuildGates {
         if (context.restoresSoleMember()) {
             return pass("The cluster has no other member, and is down from the stop of this one until its start.");
         }
-        return noQuorum(
+        GateResult result = noQuorum(
                 cluster,
                 context.runningPeers(),
                 context.local().aliveVoter() && mayServe(cluster, cluster.localMember()),
                 context.quorum());
+        // Nobody must be told to stop a working cluster for a backup that cannot be restored.
+        return context.isFromBackup() && !result.passed() && !context.source().isReadable()
+                ? result.withCause(GateId.DATA_SOURCE)
+                : result;
     }
 
     /** Evaluates the no-quorum gate for the host of a member, or for one without a member, on a health check alone. */
@@ -316,7 +321,8 @@ public final class RebuildGates {
     public static GateView checkLoss(RebuildContext context, String localName, OperationRequest request) {
         List<String> members = new ArrayList<>();
         List<String> findings = new ArrayList<>();
-        findings.add("Any writes after revision " + context.source().revision() + " will be lost");
+        findings.add(BackupName.describeLoss(
+                request, context.source().revision(), context.observation().observedAt()));
         Lag lag = context.lag();
         if (lag.entries() > 0) {
             findings.add("At least " + lag.entries() + " committed entries are missing"

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.api.OpenApiSpec.Node;
 import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Place;
@@ -170,7 +171,9 @@ class OpenApiTest {
                     .filter(type ->
                             !Set.of(Step.class, Action.class, Place.class).contains(type.getNestHost()))
                     // These only describe the kinds.
-                    .filter(type -> type != OperationField.class && type != OperationKind.Trait.class);
+                    .filter(type -> type != OperationField.class && type != OperationKind.Trait.class)
+                    // This is sent as a string.
+                    .filter(type -> type != BackupName.class);
         } catch (IOException | ClassNotFoundException e) {
             throw new AssertionError(e);
         }

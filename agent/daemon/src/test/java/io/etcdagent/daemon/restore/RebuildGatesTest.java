@@ -126,6 +126,32 @@ class RebuildGatesTest {
         assertLoss("lost");
     }
 
+    @ParameterizedTest
+    @CsvSource({
+        "etcd-19691231T210000Z-r41.db, The backup is 3 h old. Any writes after revision 41",
+        "/root/etcd-19691228T000000Z-r41.db, The backup is 4 d old. Any writes after revision 41",
+        "/root/etcd.db, Any writes after revision 41",
+        "etcd-19691331T210000Z-r41.db, Any writes after revision 41"
+    })
+    void checkLoss_backup_saysAgeIfItsNameHasOne(String backup, String expected) {
+        OperationRequest request = OperationRequest.of(OperationKind.RESTORE).withBackup(backup);
+
+        String evidence = RebuildGates.checkLoss(context(), "local", request).evidence();
+
+        assertTrue(evidence.startsWith(expected), evidence);
+    }
+
+    @Test
+    void check_missingBackupBesideWorkingCluster_reportsOnlyTheBackup() {
+        cluster = ClusterFixture.of(3);
+        wal = new WalState.NotUsed();
+        assertEquals("no-quorum", GateNames.join(GateView.rootCauses(failedGates(Set.of()))));
+
+        source = DataSource.unreadable(SourceCondition.MISSING, "There is no typo.db.");
+
+        assertEquals("data-source", GateNames.join(GateView.rootCauses(failedGates(Set.of()))));
+    }
+
     @Test
     void checkLoss_nothingKnownToBeLost_requiresLocalMember() {
         cluster = ClusterFixture.of(1).unreachable(1);
