@@ -5,6 +5,8 @@ import static io.etcdagent.protocol.client.FakeAgent.lines;
 import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.datadir.testing.StoreWriter;
+import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
@@ -17,6 +19,8 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
@@ -55,6 +59,26 @@ final class DataCommandsTest extends CtlFixture {
         startAgent(keyResponse("a \\ b\r\n".repeat(200)));
 
         assertOutContains("a \\ b\\r\n".repeat(200) + "  (control characters are escaped)\n", ctl("get", "a"));
+    }
+
+    @Test
+    void get_missingKeyAsJson_isNotFound() throws IOException {
+        Path file = Files.write(
+                directory.resolve("db"), new StoreWriter().put("/a", "x").write());
+
+        assertEquals(
+                1, assertOutContains("\"status\": 404", ctl("get", "/b", "--file", file.toString(), "-o", "json")));
+    }
+
+    @Test
+    void get_fileIsNameOfBackup_readsItFromAgentsDirectory() throws IOException {
+        String name = "etcd-20270104T020000Z-r2.db";
+        Files.write(directory.resolve(name), new StoreWriter().put("/a", "old").write());
+        assertEquals(2, assertErrContains(name + " does not exist", ctl("get", "/a", "--file", name)));
+
+        startAgent(FakeAgent.json(new BackupsView(directory.toString(), null, null, List.of(), null, null)));
+
+        assertEquals("old", ctl("get", "/a", "--raw", "--file", name).out());
     }
 
     private static FakeAgent.Script keyResponse(String value) {

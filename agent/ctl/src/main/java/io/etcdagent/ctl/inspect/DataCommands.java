@@ -77,7 +77,7 @@ public final class DataCommands {
             if (consistency != null) {
                 throw usage("--consistency applies to a running cluster, so it cannot be used with --file.");
             }
-            return readFile(ctl, new DatabaseFile(ctl, file));
+            return readFile(ctl, DatabaseFile.of(ctl, file));
         }
 
         /** Reads from the selected agent, with a query that has only the consistency so far. */

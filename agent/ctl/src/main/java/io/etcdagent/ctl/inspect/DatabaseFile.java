@@ -18,6 +18,7 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.ReadDatabase;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.EventKind;
@@ -44,6 +45,21 @@ import org.jspecify.annotations.Nullable;
 
 /** Reads the database file that {@code --file} names, and prints its keys as if an agent had sent them. */
 record DatabaseFile(EtcdAgentCtl ctl, Path file) {
+
+    /** Takes a name that {@code backup list} shows for that backup of this host, unless there is such a file. */
+    static DatabaseFile of(EtcdAgentCtl ctl, Path file) throws CommandException {
+        boolean isBackup =
+                file.getParent() == null && BackupName.parse(file.toString()).isPresent() && !Files.exists(file);
+        try {
+            if (isBackup && ctl.hosts().get(0).address().isEmpty()) {
+                return new DatabaseFile(
+                        ctl, Path.of(ctl.agent().backups().directory()).resolve(file));
+            }
+        } catch (AgentException ignored) {
+            // This machine need not have an agent. The read reports that the file does not exist.
+        }
+        return new DatabaseFile(ctl, file);
+    }
 
     ExitCode printKeys(byte[] prefix, OptionalLong revision, boolean keysOnly, List<Column> columns)
             throws AgentException, CommandException {

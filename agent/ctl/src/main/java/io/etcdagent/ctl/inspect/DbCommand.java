@@ -74,7 +74,7 @@ public final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return new DatabaseFile(ctl, file)
+            return DatabaseFile.of(ctl, file)
                     .read(MvccStore::members, (members, corruptions) -> ctl.print(members, DbMembersCommand::format));
         }
 
@@ -104,7 +104,7 @@ public final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return new DatabaseFile(ctl, file)
+            return DatabaseFile.of(ctl, file)
                     .read(MvccStore::info, (info, corruptions) -> ctl.print(info, DbMetaCommand::format));
         }
 
@@ -151,7 +151,7 @@ public final class DbCommand {
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             OptionalLong requestedRevision = revision.requested();
-            return new DatabaseFile(ctl, file)
+            return DatabaseFile.of(ctl, file)
                     .read(
                             store -> store.hash(requestedRevision),
                             (result, corruptions) -> ctl.print(result, hash -> List.of(Long.toString(hash.hash()))));
@@ -166,7 +166,7 @@ public final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return new DatabaseFile(ctl, file).read(MvccStore::check, (result, corruptions) -> {
+            return DatabaseFile.of(ctl, file).read(MvccStore::check, (result, corruptions) -> {
                 ctl.print(result, DbCheckCommand::format);
                 return result.valid() ? ExitCode.OK : ExitCode.FAILED;
             });

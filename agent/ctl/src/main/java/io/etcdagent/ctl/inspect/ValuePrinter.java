@@ -16,7 +16,9 @@ import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.client.AgentException;
+import java.net.HttpURLConnection;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
@@ -27,6 +29,8 @@ import org.jspecify.annotations.Nullable;
 final class ValuePrinter {
 
     private static final int MAX_BINARY_BYTES_SHOWN = 512;
+    private static final Problem NOT_FOUND =
+            Problem.of("/problems/not-found", "Not found", HttpURLConnection.HTTP_NOT_FOUND, "", null);
 
     private final EtcdAgentCtl ctl;
     private final Terminal terminal;
@@ -58,7 +62,7 @@ final class ValuePrinter {
             if (options.prefix) {
                 source.reportNoKeys(ctl, name);
             } else {
-                reportFailure(describeAbsence(name, source.header().revision(), absence));
+                reportFailure(describeAbsence(name, source.header().revision(), absence), NOT_FOUND);
             }
             return ExitCode.FAILED;
         }
@@ -192,9 +196,13 @@ final class ValuePrinter {
     }
 
     private void reportFailure(Notice notice) {
+        reportFailure(notice, null);
+    }
+
+    private void reportFailure(Notice notice, @Nullable Problem kind) {
         terminal.out().flush();
         NoticeLayout.format(notice, Color.PLAIN).forEach(terminal::printError);
         exitCode = ExitCode.FAILED;
-        ctl.json().setFailure(Failure.of(exitCode, notice));
+        ctl.json().setFailure(new Failure(exitCode, notice, List.of(), kind));
     }
 }
