@@ -10,6 +10,7 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.simulation.host.SimulatedAgent;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import io.etcdagent.simulation.kernel.Statistics;
@@ -111,6 +112,22 @@ class OfflineDefragmentationSimulationTest {
 
             assertResult(OperationState.SUCCEEDED, "etcd was stopped meanwhile", cluster.awaitResult(host));
             assertTrue(cluster.wasReplaced(host));
+        });
+    }
+
+    @Test
+    void defragment_memberIsStopped_recordSaysWhy() {
+        onThreeHosts((cluster, host) -> {
+            runUntilToolCopies(cluster, host);
+
+            String record = cluster.fixture
+                    .etcd
+                    .committedKeys(SimulatedAgent.KEYS.disruption())
+                    .get(0)
+                    .value();
+
+            assertTrue(record.contains("\"reason\":\"defragmentation\""), record);
+            assertEquals(OperationState.SUCCEEDED, cluster.awaitResult(host).state());
         });
     }
 

@@ -140,9 +140,15 @@ public record OperationCheckpoint(
         return toBuilder().previous(null).phase(newPhase).build();
     }
 
-    /** Returns the checkpoint of a defragmentation that stops etcd, which crash recovery and the other agents treat as a restart. */
+    /**
+     * Returns the checkpoint of a defragmentation that stops etcd, which crash recovery and the other agents treat as a
+     * restart. Only the reason tells operators what it is for.
+     */
     public OperationCheckpoint asRestart() {
-        return toBuilder().kind(OperationKind.RESTART).build();
+        return toBuilder()
+                .kind(OperationKind.RESTART)
+                .reason(reason.isEmpty() ? "defragmentation" : reason)
+                .build();
     }
 
     /** Ends the operation. The state and the outcome change together, so that a crash cannot separate them. */
