@@ -315,7 +315,8 @@ public final class ClusterRestart {
         Notice notice =
                 Notice.of("Result unknown: the connection to " + agent.node().memberName() + " has ended.");
         if (!task.reboot()) {
-            notice = notice.withDetail("That host starts etcd by itself once the command has ended.");
+            notice = notice.withDetail(
+                    "That host starts etcd by itself once the command has ended, unless etcd-agentctl was killed there.");
         }
         if (!task.reboot() && !task.isUpgrade() && !console.isInterrupted()) {
             notice = notice.withDetail("If the command reboots the host, leave that to --reboot instead.");

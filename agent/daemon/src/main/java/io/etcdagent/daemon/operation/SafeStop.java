@@ -51,7 +51,7 @@ public final class SafeStop {
     /** The maximum time between arming the rescue timer and stopping etcd in a restart. */
     public static final Duration MAX_STOP_DELAY = Duration.ofMinutes(1);
 
-    /** How long the final gate check is valid. The check can expire if the host is suspended. */
+    /** How long the final gate check is valid. The check can expire if it is slow, or the host is suspended. */
     private static final Duration MAX_CHECK_AGE = Duration.ofSeconds(10);
 
     /**
@@ -366,13 +366,13 @@ public final class SafeStop {
         if (claim().isLost()) {
             throw OperationAbortedException.failed("The restart lock may have expired.");
         }
-        commitUnlessPaused();
+        commitUnlessExpired();
     }
 
-    private void commitUnlessPaused() throws OperationAbortedException {
+    private void commitUnlessExpired() throws OperationAbortedException {
         if (isExpired(checkDeadline) || isExpired(stopDeadline)) {
             throw OperationAbortedException.failed(
-                    "The gate check is out of date because this host was paused. Retry the operation.");
+                    "The safety checks took so long that their result is out of date. Retry the operation.");
         }
         run.commit();
     }
@@ -453,7 +453,7 @@ public final class SafeStop {
         Optional<String> invocationId = run.readUnitState().invocationId();
         checkDeadline = run.time().after(MAX_CHECK_AGE);
         requirePassed(gateCheck.checkRepeatedStop(stage, run.node()));
-        commitUnlessPaused();
+        commitUnlessExpired();
         try {
             stopEtcdOrAbort();
         } catch (OperationAbortedException e) {

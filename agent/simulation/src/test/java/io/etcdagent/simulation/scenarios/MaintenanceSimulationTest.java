@@ -42,6 +42,7 @@ import java.util.Optional;
 import java.util.Random;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.junit.jupiter.api.Tag;
@@ -569,6 +570,25 @@ class MaintenanceSimulationTest {
             operator.assertShown(gate);
             assertEquals(List.of(), operator.rebooted);
             schedule.finish();
+        });
+    }
+
+    @Test
+    void command_processOnHostIsKilled_doesNotPromiseStart() {
+        onThreeHosts(schedule -> {
+            Schedule.Operator operator = schedule.new Operator(PATCH, false);
+            AtomicBoolean running = new AtomicBoolean();
+            operator.command = host -> {
+                running.set(true);
+                return schedule.scheduler.waitUntil(() -> false, Scheduler.FOREVER, "the command hangs");
+            };
+            operator.client.start();
+            schedule.fixture.await("the command runs", running::get);
+            operator.client.killOnHost();
+            schedule.fixture.await("the client has ended", operator.client::hasEnded);
+
+            assertEquals(Optional.of(ExitCode.UNREACHABLE), operator.client.result());
+            operator.assertShown("unless etcd-agentctl was killed there");
         });
     }
 

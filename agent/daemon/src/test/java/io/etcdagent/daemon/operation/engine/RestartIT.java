@@ -124,7 +124,7 @@ final class RestartIT {
 
     /** A pause of 11 seconds invalidates the final gate check, and a pause of 30 seconds also expires the lock. */
     @ParameterizedTest
-    @CsvSource({"11, this host was paused", "30, The restart lock may have expired"})
+    @CsvSource({"11, their result is out of date", "30, The restart lock may have expired"})
     void restart_hostPausedAfterFinalCheck_stopsNothing(int seconds, String expectedMessage) throws Exception {
         callActions.put(
                 "require armed", () -> now.addAndGet(Duration.ofSeconds(seconds).toNanos()));
