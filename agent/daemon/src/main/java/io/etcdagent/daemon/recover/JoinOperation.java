@@ -44,7 +44,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -107,7 +106,7 @@ public final class JoinOperation extends MemberReplacement {
                 .sorted(Comparator.comparing(Member::name))
                 .toList()) {
             run.reportProgress("  " + member.label() + " at "
-                    + member.peerUrls().stream().map(URI::toString).collect(Collectors.joining(","))
+                    + Member.joinUrls(member.peerUrls())
                     + (member.learner() ? ", learner" : "") + (cluster.isHealthy(member) ? "" : ", unhealthy"));
         }
     }

@@ -99,7 +99,7 @@ public record PeerCheck(Supplier<Optional<LocalMember>> settings, Network networ
                             .map(Member::label)
                             .collect(Collectors.joining(", "))
                     + " has reached this host at "
-                    + local.peerUrls().stream().map(URI::toString).collect(Collectors.joining(","))
+                    + Member.joinUrls(local.peerUrls())
                     + " within " + Durations.format(INBOUND_TIMEOUT) + ". "
                     + listener.lastError()
                             .map(error -> error + ". Check this host's peer certificate.")

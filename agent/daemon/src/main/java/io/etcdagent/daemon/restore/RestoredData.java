@@ -505,7 +505,7 @@ public final class RestoredData {
                 "--initial-cluster=" + initialCluster(),
                 "--initial-cluster-token=" + token,
                 "--initial-advertise-peer-urls="
-                        + requireMember().peerUrls().stream().map(URI::toString).collect(Collectors.joining(",")),
+                        + Member.joinUrls(requireMember().peerUrls()),
                 "--data-dir=" + target.path(),
                 "--wal-dir=" + target.walPath()));
         if (canBumpRevision()) {

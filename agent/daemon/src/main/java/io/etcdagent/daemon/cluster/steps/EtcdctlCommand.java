@@ -2,6 +2,7 @@ package io.etcdagent.daemon.cluster.steps;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
@@ -11,7 +12,6 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** Builds the etcdctl commands that operators can run on this host. The caller adds the arguments. */
@@ -45,7 +45,7 @@ public final class EtcdctlCommand {
             Optional<Path> key,
             Optional<EtcdLogin> login) {
         List<Map.Entry<String, String>> options = Stream.of(
-                        Map.entry("endpoints", urls.stream().map(URI::toString).collect(Collectors.joining(","))),
+                        Map.entry("endpoints", Member.joinUrls(urls)),
                         option("cacert", ca),
                         option("cert", certificate),
                         option("key", key),

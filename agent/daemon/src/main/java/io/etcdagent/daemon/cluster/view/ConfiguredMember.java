@@ -10,7 +10,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.stream.Collectors;
 
 /**
  * The member that the local unit runs, according to etcd's settings. The member may have been removed from the cluster,
@@ -141,6 +140,6 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
     }
 
     public String joinUrls() {
-        return peerUrls.stream().map(URI::toString).collect(Collectors.joining(","));
+        return Member.joinUrls(peerUrls);
     }
 }

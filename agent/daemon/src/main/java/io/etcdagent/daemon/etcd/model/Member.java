@@ -2,6 +2,7 @@ package io.etcdagent.daemon.etcd.model;
 
 import java.net.URI;
 import java.net.URISyntaxException;
+import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
@@ -97,5 +98,10 @@ public record Member(MemberId id, String name, List<URI> peerUrls, List<URI> cli
     /** Returns the labels of the members, separated by commas. */
     public static String labels(List<Member> members) {
         return members.stream().map(Member::label).collect(Collectors.joining(", "));
+    }
+
+    /** Joins URLs as etcd's settings do. */
+    public static String joinUrls(Collection<URI> urls) {
+        return urls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 }

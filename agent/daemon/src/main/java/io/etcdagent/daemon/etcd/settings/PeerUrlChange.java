@@ -7,7 +7,6 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /**
  * A member whose settings advertise none of the peer URLs in its member list entry. etcd publishes its client URLs at
@@ -64,15 +63,12 @@ public record PeerUrlChange(Member member, SourcedValue<List<URI>> configuredUrl
 
     /** Returns a sentence with both sets of URLs and the source of the setting. */
     public String describe() {
-        return "The member list has the peer URL " + join(member.peerUrls()) + " for " + member.label() + ", but "
-                + configuredUrls.source() + " is " + Redaction.redactUrls(join(configuredUrls.value())) + ".";
+        return "The member list has the peer URL " + Member.joinUrls(member.peerUrls()) + " for " + member.label()
+                + ", but " + configuredUrls.source() + " is "
+                + Redaction.redactUrls(Member.joinUrls(configuredUrls.value())) + ".";
     }
 
     public String joinConfiguredUrls() {
-        return join(configuredUrls.value());
-    }
-
-    private static String join(List<URI> urls) {
-        return urls.stream().map(URI::toString).collect(Collectors.joining(","));
+        return Member.joinUrls(configuredUrls.value());
     }
 }

@@ -362,7 +362,7 @@ public final class HostPreflight implements Preflight {
                 && !listensOn(nextStart.settings(), listedUrls)) {
             return List.of(new PreflightFinding(
                             Kind.PEER_URL_MISMATCH,
-                            "etcd would no longer listen on its peer URL " + joinUrls(listedUrls) + " ("
+                            "etcd would no longer listen on its peer URL " + Member.joinUrls(listedUrls) + " ("
                                     + nextStart
                                             .settings()
                                             .urls("listen-peer-urls")
@@ -386,10 +386,6 @@ public final class HostPreflight implements Preflight {
 
     private static boolean listensOn(EtcdSettings settings, List<URI> peerUrls) {
         return peerUrls.stream().anyMatch(url -> settings.listensOn("listen-peer-urls", url));
-    }
-
-    private static String joinUrls(List<URI> urls) {
-        return urls.stream().map(URI::toString).collect(Collectors.joining(","));
     }
 
     /**

@@ -57,7 +57,7 @@ public final class WalCheck {
     /** Returns the damage that the last check has found, if that member still runs. Does not block. */
     public Optional<PreflightFinding> findKnown(ClusterView cluster) {
         return Optional.ofNullable(damage)
-                .filter(known -> findLocalStatus(cluster)
+                .filter(known -> cluster.localStatus()
                         .map(MemberStatus::memberId)
                         .equals(Optional.of(known.status().memberId())))
                 .map(Damage::finding);
@@ -72,7 +72,7 @@ public final class WalCheck {
         if (known == null) {
             return;
         }
-        boolean wentBack = findLocalStatus(cluster)
+        boolean wentBack = cluster.localStatus()
                 .filter(status -> status.raftAppliedIndex() < known.status().raftAppliedIndex())
                 .isPresent();
         if (wentBack || known.directories().stream().anyMatch(old -> !old.equals(Fingerprint.of(old.file())))) {
@@ -82,7 +82,7 @@ public final class WalCheck {
 
     /** Reads the WAL if the member responds. Returns the damage, or a note if that has not given a result. */
     synchronized Optional<PreflightFinding> check(ClusterView cluster) {
-        MemberStatus status = findLocalStatus(cluster).orElse(null);
+        MemberStatus status = cluster.localStatus().orElse(null);
         EtcdSettings running = settings.get()
                 .map(LocalMember::settings)
                 .filter(found -> found.dataDirectory().certain())
@@ -99,10 +99,6 @@ public final class WalCheck {
                 .map(found -> new Damage(status, directories, found))
                 .orElse(null);
         return finding;
-    }
-
-    private static Optional<MemberStatus> findLocalStatus(ClusterView cluster) {
-        return cluster.localStatus();
     }
 
     /**
