@@ -75,7 +75,7 @@ scenario_upgrade_refuses_v2_data_and_hidden_learners() {
     etcd_binaries=$(etcd_directory 3.5) && assert recreate_hosts enable_v2 && collect_report && assert provide_archives "$recent_3_5" 3.6 || return 1
     assert v2_request PUT config -d value=1 && assert await 120 has_v2_key_in_snapshot host3 || return 1
     assert plain_etcd_fails host1 3.6 'disallowed v2 WAL' && assert plain_etcd_fails host3 3.6 'disallowed custom content' &&
-        assert upgrade_is_refused 3.6 'WAL has v2 requests' 'host3: The latest snapshot has v2 keys' 'serves the v2 API' 'ignores ETCD_ENABLE_V2' \
+        assert upgrade_is_refused 3.6 'The v2 store has keys' 'serves the v2 API' 'ignores ETCD_ENABLE_V2' \
             'requires 3.5.32' || return 1
 
     for name in host2 host3; do

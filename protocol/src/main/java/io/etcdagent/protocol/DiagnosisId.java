@@ -134,6 +134,7 @@ public enum DiagnosisId implements WireEnum {
     RESTART_PENDING,
     JSON_GATEWAY,
     V2_DATA,
+    V2_API_OFF,
     BACKUP_ERRORS,
     BACKUP_AGE,
     BACKUP_SCHEDULE,

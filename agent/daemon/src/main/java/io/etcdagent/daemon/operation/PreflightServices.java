@@ -40,7 +40,7 @@ public final class PreflightServices {
                 () -> checkForReport(cluster.latestView()),
                 () -> pendingRestart.check(cluster.access().health().runningUnit()),
                 walCheck,
-                new SetupChecks(host.unit(), cluster.identity(), host.newHttpClient()),
+                new SetupChecks(host.unit(), cluster.identity(), host.newHttpClient(), host.time()),
                 cluster.identity(),
                 host.identity().spelling(),
                 cluster::latestView,

@@ -6,7 +6,6 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.preflight.DataCheck;
 import io.etcdagent.daemon.operation.preflight.HostPreflight;
@@ -14,16 +13,12 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
-import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.V2Data;
-import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.Action.ControlAgent;
-import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import java.io.IOException;
-import java.nio.file.NoSuchFileException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -104,10 +99,14 @@ public final class UpgradeCheck {
         }
         List<GateView> failures = new ArrayList<>();
         try {
-            failures.addAll(checkSettings(reader.read(), target));
+            NextStart next = reader.read();
+            failures.addAll(checkSettings(next, target));
             if (current.isOlderThan(FIRST_WITHOUT_V2) && !target.isOlderThan(FIRST_WITHOUT_V2)) {
                 failures.addAll(checkV2Data(settings));
                 failures.addAll(checkStoredMembers(settings, cluster));
+            } else if (next.isComplete()) {
+                HostPreflight.checkV2Api(next, target, cluster, time.after(WAL_READ_TIMEOUT))
+                        .ifPresent(finding -> failures.add(v2Failure(finding.message(), finding.remedy() + ".")));
             }
         } catch (UnitException | IOException | CorruptionException e) {
             log.debug("Cannot check this host for an upgrade", e);
@@ -145,11 +144,11 @@ public final class UpgradeCheck {
     }
 
     private List<GateView> checkV2Data(EtcdSettings settings) throws IOException {
-        V2Data data = readV2Data(settings);
+        V2Data data = DataCheck.readV2Data(settings, time.after(WAL_READ_TIMEOUT));
         List<GateView> failures = new ArrayList<>();
         if (data.hasKeys()) {
             failures.add(v2Failure(
-                    "The latest snapshot has v2 keys, users or roles, which prevent etcd 3.6 from starting.",
+                    "The v2 store has keys, users or roles, which prevent etcd 3.6 from starting.",
                     "Move them to the v3 API, and delete them and their directories (ETCDCTL_API=2 etcdctl rm --recursive). Then turn the v2 API off and "
                             + FORCE_SNAPSHOT));
         } else if (data.hasRequests()) {
@@ -164,25 +163,6 @@ public final class UpgradeCheck {
                     "Once all v2 keys are deleted, remove enable-v2 (ETCD_ENABLE_V2) and restart the members."));
         }
         return failures;
-    }
-
-    private V2Data readV2Data(EtcdSettings settings) throws IOException {
-        Deadline deadline = time.after(WAL_READ_TIMEOUT);
-        WalSummary.TimeLimit limit = () -> {
-            if (deadline.isExpired()) {
-                throw new IOException("reading the WAL took more than " + Durations.format(WAL_READ_TIMEOUT)
-                        + "; a lower snapshot-count shortens it");
-            }
-        };
-        MemberFiles files = MemberFiles.of(
-                settings.dataDirectory().value(),
-                Optional.of(settings.walDirectory().value()));
-        try {
-            return V2Data.read(files, LockTable.system(), limit);
-        } catch (NoSuchFileException e) {
-            // etcd purges old snapshots and WAL segments every 30 seconds.
-            return V2Data.read(files, LockTable.system(), limit);
-        }
     }
 
     private static GateView v2Failure(String evidence, String remedy) {

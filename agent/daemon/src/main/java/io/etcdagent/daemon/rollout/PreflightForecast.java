@@ -137,6 +137,7 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
                     case WAL_UNUSABLE -> "etcd could not start again from its WAL";
                     case VERSION_SKEW -> "the installed etcd does not fit the cluster's version";
                     case PEER_URL_MISMATCH -> "etcd's peer URL would change";
+                    case V2_API_OFF -> "the v2 API would be turned off, although it has keys";
                     default -> null;
                 });
     }

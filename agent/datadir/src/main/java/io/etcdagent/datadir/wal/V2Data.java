@@ -11,15 +11,19 @@ import java.io.IOException;
 import java.io.InputStream;
 import java.nio.channels.Channels;
 import java.nio.file.Path;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Predicate;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
  * The v2 API data that a member would load at its next start. etcd 3.6 refuses to start if it finds v2 keys or v2
  * requests (see {@code IsMetaStoreOnly} and {@code v2ToV3Request} in etcd).
  *
- * @param hasKeys whether the latest snapshot has v2 keys, users or roles
+ * @param hasKeys whether the latest snapshot, with the WAL after it, leaves v2 keys, directories, users or roles
  * @param hasRequests whether the WAL has v2 requests after that snapshot. Quorum reads are also written to the WAL,
  *     including every {@code /health} request in etcd 3.4
  */
@@ -29,6 +33,12 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
 
     /** The paths at which etcd itself stores member attributes and the cluster version. */
     private static final Pattern INTERNAL_PATH = Pattern.compile("/0/(?:members/[0-9a-f]{1,16}/attributes|version)");
+
+    /** Matches a client's path, as its top-level name and the rest. A name that begins with "_" is hidden. */
+    private static final Pattern KEY_PATH = Pattern.compile("/1/([^/_][^/]*)(/.+)?");
+
+    /** How many top-level names are followed through the WAL, which bounds the memory. */
+    private static final int MAX_NAMES = 1000;
 
     private static final String MEMBERSHIP_DIRECTORY = "0";
     private static final String AUTH_DIRECTORY = "2";
@@ -45,46 +55,66 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
      * @throws IOException if a file is unreadable or corrupt, or the time limit is exceeded
      */
     public static V2Data read(MemberFiles files, LockTable locks, WalSummary.TimeLimit limit) throws IOException {
-        long[] lastRequestIndex = {0};
-        WalSummary summary = WalSummary.of(files, locks, limit, record -> {
-            if (record instanceof WalRecord.Entry entry && isClientRequest(entry)) {
-                lastRequestIndex[0] = Math.max(lastRequestIndex[0], entry.index());
-            }
-        });
+        Requests requests = new Requests();
+        WalSummary summary = WalSummary.of(files, locks, limit, requests::add);
         if (!summary.startable()) {
             throw new IOException("the WAL in " + files.wal() + " is corrupt or changed while it was read");
         }
+        requests.changes.values().removeIf(change -> change.index() <= summary.startIndex());
         Optional<Path> snapshot = summary.startSnapshot().map(files.snap()::resolve);
-        return new V2Data(
-                snapshot.isPresent() && readHasKeys(snapshot.get()), lastRequestIndex[0] > summary.startIndex());
+        boolean hasKeys = requests.changes.values().stream().anyMatch(Change::remains)
+                || (snapshot.isPresent() && readHasKeys(snapshot.get(), requests.changes.keySet()));
+        return new V2Data(hasKeys, requests.lastIndex > summary.startIndex());
     }
 
-    /**
-     * Checks whether the entry is a v2 client request. A v2 request has its method in field 2 and its path in field 3.
-     * The request is either the entire entry, or field 2 of an InternalRaftRequest, which then has no field 3.
-     */
-    private static boolean isClientRequest(WalRecord.Entry entry) {
-        if (entry.confChange() || entry.data().isEmpty()) {
-            return false;
-        }
-        try {
-            ProtoMessage message = new ProtoMessage(entry.data().get());
-            if (!message.fields().contains(2)) {
-                return false;
+    /** The last request for a top-level key or directory, and whether that exists afterward and does not expire. */
+    private record Change(long index, boolean remains) {}
+
+    /** Collects the v2 requests of clients. The WAL does not have their results, so each is taken to have succeeded. */
+    private static final class Requests {
+        private final Map<String, Change> changes = new HashMap<>();
+        private long lastIndex;
+
+        /** A v2 request is either the entire entry, or field 2 of an InternalRaftRequest, which then has no field 3. */
+        void add(WalRecord record) {
+            if (!(record instanceof WalRecord.Entry entry)
+                    || entry.confChange()
+                    || entry.data().isEmpty()) {
+                return;
             }
-            ProtoMessage request = message.fields().contains(3) ? message : message.message(2);
-            return !request.text(2).equals("PUT")
-                    || !INTERNAL_PATH.matcher(request.text(3)).matches();
-        } catch (IOException e) {
-            // etcd treats an entry that it cannot parse as a v2 request.
-            return true;
+            try {
+                ProtoMessage message = new ProtoMessage(entry.data().get());
+                if (message.fields().contains(2)) {
+                    add(entry.index(), message.fields().contains(3) ? message : message.message(2));
+                }
+            } catch (IOException e) {
+                // etcd treats an entry that it cannot parse as a v2 request.
+                lastIndex = Math.max(lastIndex, entry.index());
+            }
+        }
+
+        /** A request has its method in field 2, its path in field 3, and any time of expiry in field 9. */
+        private void add(long index, ProtoMessage request) {
+            String method = request.text(2);
+            if (!method.equals("PUT") || !INTERNAL_PATH.matcher(request.text(3)).matches()) {
+                lastIndex = Math.max(lastIndex, index);
+            }
+            Matcher path = KEY_PATH.matcher(request.text(3));
+            if (!path.matches() || (changes.size() >= MAX_NAMES && !changes.containsKey(path.group(1)))) {
+                return;
+            }
+            // A directory outlasts its keys, whether they expire or are deleted.
+            boolean isTopLevel = path.group(2) == null;
+            if (method.equals("PUT") || method.equals("POST")) {
+                changes.put(path.group(1), new Change(index, !isTopLevel || request.varint(9) == 0));
+            } else if (method.equals("DELETE") && isTopLevel) {
+                changes.put(path.group(1), new Change(index, false));
+            }
         }
     }
 
-    /**
-     * Checks whether the v2 store has keys, users or roles. Streams the store because it can be larger than the heap.
-     */
-    private static boolean readHasKeys(Path snapshot) throws IOException {
+    /** Checks the v2 store, except for the deleted names. Streams the store because it can be larger than the heap. */
+    private static boolean readHasKeys(Path snapshot, Set<String> deleted) throws IOException {
         try (InputStream bytes = new BufferedInputStream(Channels.newInputStream(MemberFiles.open(snapshot)))) {
             for (int i = 0; i < SNAPSHOT_HEADER_VARINTS; i++) {
                 CodedInputStream.readRawVarint32(bytes.read(), bytes);
@@ -98,7 +128,7 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
                     case MEMBERSHIP_DIRECTORY -> skip(reader);
                     // Ignore empty user and role directories, because they cannot be deleted.
                     case AUTH_DIRECTORY -> anyChild(reader, directory -> anyChild(reader, entry -> true));
-                    default -> anyChild(reader, key -> true);
+                    default -> anyChild(reader, key -> !deleted.contains(key) || skip(reader));
                 });
             }
         } catch (JsonException | IndexOutOfBoundsException | IllegalArgumentException e) {

@@ -90,16 +90,57 @@ final class V2DataTest {
 
     @ParameterizedTest
     @CsvSource({
-        "PUT, /1/key, false",
-        "PUT, /1/key, true",
-        "QGET, '', false",
-        "SYNC, '', false",
-        "DELETE, /0/version, true"
+        "PUT, /1/key, false, true",
+        "PUT, /1/key, true, true",
+        "POST, /1/queue, false, true",
+        "PUT, /1/_hidden/key, false, false",
+        "QGET, '', false, false",
+        "QGET, /1/key, false, false",
+        "SYNC, '', false, false",
+        "DELETE, /0/version, true, false"
     })
-    void clientRequest_isFound(String method, String path, boolean wrapped) throws IOException {
+    void clientRequest_isFound(String method, String path, boolean wrapped, boolean leavesKey) throws IOException {
         wal.entry(1, 1, wrapped ? bytes(2, request(method, path)) : request(method, path));
 
-        assertEquals(REQUESTS, read(1));
+        assertEquals(new V2Data(leavesKey, true), read(1));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"/1/service, false", "/1/service/leader, true", "/1/other, true"})
+    void keyInWal_remainsUntilItsDirectoryIsDeleted(String deleted, boolean remains) throws IOException {
+        wal.entry(1, 1, request("PUT", "/1/service/leader")).entry(2, 1, request("DELETE", deleted));
+
+        assertEquals(new V2Data(remains, true), read(2));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"/1/lock, false", "/1/service/leader, true"})
+    void expiringKey_leavesOnlyItsDirectory(String path, boolean remains) throws IOException {
+        wal.entry(1, 1, message(request("PUT", path), varint(9, 1_000_000)));
+
+        assertEquals(new V2Data(remains, true), read(1));
+    }
+
+    @Test
+    void keysInSnapshot_remainUntilAllAreDeleted() throws IOException {
+        wal.put(1, 1, "key");
+        snapshot(1, "0/version 1/a/key 1/b");
+
+        wal.entry(2, 1, request("DELETE", "/1/a"));
+        assertEquals(new V2Data(true, true), read(2));
+
+        wal.entry(3, 1, request("DELETE", "/1/b"));
+        assertEquals(REQUESTS, read(3));
+    }
+
+    /** The snapshot shows that these requests have failed. */
+    @ParameterizedTest
+    @CsvSource({"DELETE, 1/a/key, true", "PUT, 1, false"})
+    void requestBeforeSnapshot_isIgnored(String method, String keys, boolean expected) throws IOException {
+        wal.entry(1, 1, request(method, "/1/a"));
+        snapshot(1, "0/version " + keys);
+
+        assertEquals(new V2Data(expected, false), read(1));
     }
 
     @Test

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.etcd.settings;
 
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import java.net.URI;
 import java.net.URISyntaxException;
@@ -302,6 +303,11 @@ public final class EtcdSettings {
         return get(name)
                 .map(setting -> TRUE_VALUES.contains(setting.value().toLowerCase(Locale.ROOT)))
                 .orElse(false);
+    }
+
+    /** Returns whether that version of etcd serves the v2 API with these settings. Up to 3.3, it does by default. */
+    public boolean servesV2(EtcdVersion version) {
+        return isSet("enable-v2") ? isEnabled("enable-v2") : version.minor() < 4;
     }
 
     public boolean hasWrapper() {

@@ -27,6 +27,7 @@ public final class Warnings {
             DiagnosisId.OPEN_FILES,
             DiagnosisId.MEMORY_LIMIT,
             DiagnosisId.JSON_GATEWAY,
+            DiagnosisId.V2_API_OFF,
             DiagnosisId.REJECTED_CONNECTIONS,
             DiagnosisId.FAILING_REQUESTS,
             DiagnosisId.REMOVED,
@@ -57,6 +58,7 @@ public final class Warnings {
                     case BACKUP_ERRORS -> "A backup or its hook has a problem";
                     case BACKUP_AGE -> "A scheduled backup is overdue";
                     case V2_DATA -> "Backups omit the data of the v2 API";
+                    case V2_API_OFF -> "etcd has v2 keys, but its v2 API is off";
                     case JSON_GATEWAY -> "etcd's JSON gateway does not work";
                     case RESTART_PENDING -> "A change awaits a restart of etcd";
                     case GUARD -> "The guard has refused a restart";

@@ -10,6 +10,7 @@ public final class Guides {
     public static final String KUBEADM_REPLACEMENT = "/usr/share/doc/etcd-agent/kubeadm-replace.md";
     public static final String KUBEADM_RESTORE = "/usr/share/doc/etcd-agent/kubeadm-restore.md";
     public static final String UPGRADE = "/usr/share/doc/etcd-agent/upgrade.md";
+    public static final String V2_API = "/usr/share/doc/etcd-agent/v2-api.md";
 
     private Guides() {}
 }

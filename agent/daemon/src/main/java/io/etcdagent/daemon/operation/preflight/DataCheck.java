@@ -12,12 +12,16 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.datadir.files.UntrustedLinkException;
+import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.V2Data;
+import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
@@ -29,6 +33,7 @@ import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -406,6 +411,34 @@ public final class DataCheck {
         } catch (IOException | CorruptionException e) {
             log.debug("Cannot read the cluster version from the database file: {}", e.toString());
             return Optional.empty();
+        }
+    }
+
+    /** Reads the data of the v2 API from etcd's files, which takes one pass over the whole WAL. */
+    public static V2Data readV2Data(EtcdSettings settings, Deadline deadline) throws IOException {
+        WalSummary.TimeLimit limit = () -> {
+            if (deadline.isExpired()) {
+                throw new IOException("reading the WAL took too long; a lower snapshot-count shortens it");
+            }
+        };
+        MemberFiles files = MemberFiles.of(
+                settings.dataDirectory().value(),
+                Optional.of(settings.walDirectory().value()));
+        try {
+            return V2Data.read(files, LockTable.system(), limit);
+        } catch (NoSuchFileException e) {
+            // etcd purges old snapshots and WAL segments every 30 seconds.
+            return V2Data.read(files, LockTable.system(), limit);
+        }
+    }
+
+    /** Returns whether etcd's files prove that it has v2 keys. */
+    static boolean hasV2Keys(EtcdSettings settings, Deadline deadline) {
+        try {
+            return readV2Data(settings, deadline).hasKeys();
+        } catch (IOException e) {
+            log.debug("Cannot look for v2 keys: {}", e.toString());
+            return false;
         }
     }
 

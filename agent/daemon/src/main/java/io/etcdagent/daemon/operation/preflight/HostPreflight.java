@@ -470,8 +470,8 @@ public final class HostPreflight implements Preflight {
         }
         List<PreflightFinding> findings = new ArrayList<>();
         try {
-            validator
-                    .version(nextStart, deadline)
+            Optional<EtcdVersion> installed = validator.version(nextStart, deadline);
+            installed
                     .filter(version -> !nextStart.usesHostCommand() && !allMembersRunMinorVersion(version, cluster))
                     .ifPresent(version -> clusterVersion(nextStart, cluster)
                             .flatMap(clusterVersion -> checkVersion(program, version, clusterVersion))
@@ -492,11 +492,28 @@ public final class HostPreflight implements Preflight {
                                             .concerning(finding.settings())
                                     : finding);
                 }
+                installed
+                        .flatMap(version -> checkV2Api(nextStart, version, cluster, deadline))
+                        .ifPresent(findings::add);
             }
         } catch (IOException e) {
             findings.add(notChecked(Redaction.redactOutput(String.valueOf(e.getMessage()), nextStart.settings())));
         }
         return findings;
+    }
+
+    /** Checks that the next start does not turn off a v2 API that has keys, by a setting or by the default of a new etcd. */
+    public static Optional<PreflightFinding> checkV2Api(
+            NextStart nextStart, EtcdVersion installed, ClusterView cluster, Deadline deadline) {
+        Optional<EtcdVersion> current = cluster.localStatus().flatMap(status -> EtcdVersion.parse(status.version()));
+        return nextStart
+                .runningSettings()
+                .filter(running -> current.filter(running::servesV2).isPresent())
+                .filter(running -> !nextStart.settings().servesV2(installed) && DataCheck.hasV2Keys(running, deadline))
+                .map(running -> new PreflightFinding(
+                        Kind.V2_API_OFF,
+                        "etcd's next start would turn the v2 API off, although it has keys.",
+                        SetupChecks.V2_REMEDY));
     }
 
     /** Returns why the host command is not equivalent to the unit's etcd. A copy is easily forgotten in an upgrade. */

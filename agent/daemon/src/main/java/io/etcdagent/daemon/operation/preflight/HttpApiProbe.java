@@ -111,6 +111,11 @@ final class HttpApiProbe {
         return hasKeys || v2Status == HttpURLConnection.HTTP_UNAUTHORIZED;
     }
 
+    /** Returns whether {@link #hasV2Data} has found that etcd does not serve the v2 API. */
+    boolean isV2Off() {
+        return v2Status == HttpURLConnection.HTTP_NOT_FOUND;
+    }
+
     /** Returns where etcd serves HTTP. With listen-client-http-urls, its other client URLs serve only gRPC. */
     private static Optional<URI> findHttpUrl(LocalMember member) {
         List<URI> urls = member.settings().urls("listen-client-http-urls").value();

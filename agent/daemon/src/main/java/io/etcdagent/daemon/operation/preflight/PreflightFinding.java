@@ -41,7 +41,7 @@ public record PreflightFinding(
         UNSAFE,
         /** etcd would provably exit at startup, without damage. Blocks restarts unless overridden. */
         FATAL,
-        /** The member is expected not to rejoin, but there is no proof. Blocks restarts unless overridden. */
+        /** The member is expected not to rejoin, or to fail its clients. Blocks restarts unless overridden. */
         PREDICTED,
         /** etcd would start, but not as the operator intends. */
         WARNING,
@@ -74,6 +74,7 @@ public record PreflightFinding(
         NO_DATABASE(Severity.PREDICTED),
         STRAY_MANIFEST(Severity.PREDICTED),
         PEER_URL_MISMATCH(Severity.PREDICTED),
+        V2_API_OFF(Severity.PREDICTED),
         IGNORED_SETTINGS(Severity.WARNING),
         /** The host command cannot stand in for the unit's etcd. Blocks only the operations that replace data. */
         HOST_COMMAND_UNUSABLE(Severity.WARNING),

@@ -4,13 +4,16 @@ import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.spelling.Guides;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -20,29 +23,37 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Finds what is wrong with the setup of a running member: it will not start at boot, its JSON gateway does not work, or
- * it has data that backups omit. Runs on the thread of {@link PreflightMonitor}.
+ * it has data of the v2 API. Runs on the thread of {@link PreflightMonitor}.
  */
 public final class SetupChecks {
     private static final Logger log = LoggerFactory.getLogger(SetupChecks.class);
 
+    static final String V2_REMEDY = "Set enable-v2 to true, or delete the v2 keys, as in " + Guides.V2_API;
+
+    /** How long the search for v2 keys in etcd's files may delay the other checks, once in each run of etcd. */
+    private static final Duration V2_READ_TIMEOUT = Duration.ofSeconds(3);
+
     /** One run of etcd. */
     private record Invocation(Optional<String> id, String version) {}
 
-    private record Result(Invocation invocation, HttpApiProbe probe, List<CheckView> warnings) {}
+    private record Result(
+            Invocation invocation, HttpApiProbe probe, boolean hasHiddenV2Keys, List<CheckView> warnings) {}
 
     private final EtcdUnit unit;
     private final LocalIdentity identity;
     private final EtcdHttp http;
+    private final Time time;
 
     /** Null unless the local etcd responds and is a member. A host that has left is not meant to start etcd. */
     private volatile @Nullable Invocation current;
 
     private volatile @Nullable Result latest;
 
-    public SetupChecks(EtcdUnit unit, LocalIdentity identity, EtcdHttp http) {
+    public SetupChecks(EtcdUnit unit, LocalIdentity identity, EtcdHttp http, Time time) {
         this.unit = unit;
         this.identity = identity;
         this.http = http;
+        this.time = time;
     }
 
     void onHealthCheck(ClusterView view, Optional<UnitState> state) {
@@ -63,10 +74,9 @@ public final class SetupChecks {
         if (invocation == null) {
             return;
         }
-        Result previous = latest;
-        HttpApiProbe probe = previous != null && previous.invocation().equals(invocation)
-                ? previous.probe()
-                : new HttpApiProbe(http);
+        Optional<Result> previous =
+                Optional.ofNullable(latest).filter(result -> result.invocation().equals(invocation));
+        HttpApiProbe probe = previous.map(Result::probe).orElseGet(() -> new HttpApiProbe(http));
         List<CheckView> warnings = new ArrayList<>();
         if (!mayStartAtBoot()) {
             warnings.add(CheckView.warning(
@@ -83,6 +93,7 @@ public final class SetupChecks {
                                 + (fault == HttpApiProbe.GatewayFault.OFF ? "is off." : "fails."),
                         "Clients that use HTTP instead of gRPC fail, although etcdctl works.",
                         unit.spelling().spell(fault.remedy()))));
+        boolean wasV2Off = probe.isV2Off();
         if (settings.filter(probe::hasV2Data).isPresent()) {
             warnings.add(CheckView.warning(
                     DiagnosisId.V2_DATA,
@@ -90,7 +101,20 @@ public final class SetupChecks {
                     "etcd's snapshots have only the data of the v3 API, so a restore loses the rest.",
                     NextStep.manual("Move its clients to the v3 API, then delete the v2 keys and directories")));
         }
-        latest = new Result(invocation, probe, List.copyOf(warnings));
+        // etcd 3.6 and later do not start with v2 keys.
+        boolean hasHiddenV2Keys = wasV2Off
+                ? previous.orElseThrow().hasHiddenV2Keys()
+                : probe.isV2Off()
+                        && invocation.version().matches("3\\.[345]\\..*")
+                        && DataCheck.hasV2Keys(settings.orElseThrow().settings(), time.after(V2_READ_TIMEOUT));
+        if (hasHiddenV2Keys) {
+            warnings.add(CheckView.warning(
+                    DiagnosisId.V2_API_OFF,
+                    "etcd has v2 keys, but its v2 API is off.",
+                    "Clients of the v2 API get \"404 page not found\", although etcdctl works.",
+                    NextStep.manual(V2_REMEDY)));
+        }
+        latest = new Result(invocation, probe, hasHiddenV2Keys, List.copyOf(warnings));
     }
 
     private boolean mayStartAtBoot() {

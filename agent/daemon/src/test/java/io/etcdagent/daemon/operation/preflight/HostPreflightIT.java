@@ -65,6 +65,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.AfterAll;
+import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -973,6 +974,27 @@ final class HostPreflightIT {
         assertFalse(
                 PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of(), ClusterFixture.SPELLING)
                         .passed());
+    }
+
+    @Test
+    void check_v2ApiWithKeysIsTurnedOff_isReported() throws Exception {
+        Assumptions.assumeTrue(EtcdBinaries.minorVersion() <= 5);
+        try (LocalCluster withV2 = LocalCluster.plain(1, List.of("--enable-v2=true"))) {
+            EtcdProcess etcd = withV2.member(0);
+            ClusterView running = ClusterFixture.of(1)
+                    .version(1, "3." + EtcdBinaries.minorVersion() + ".0")
+                    .cluster();
+            unitProperties = "MainPID=" + etcd.pid();
+            variables.put("ETCD_DATA_DIR", etcd.dataDirectory().toString());
+            variables.put("ETCD_ENABLE_V2", "false");
+            assertFalse(check(running).has(Kind.V2_API_OFF));
+
+            HttpApiProbeIT.changeV2Key(etcd.clientUrl(), "PUT");
+            assertTrue(check(running).has(Kind.V2_API_OFF));
+
+            variables.put("ETCD_ENABLE_V2", "true");
+            assertFalse(check(running).has(Kind.V2_API_OFF));
+        }
     }
 
     @Test

@@ -4,13 +4,20 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
+import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.operation.preflight.HttpApiProbe.GatewayFault;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.daemon.testing.FakeUnit;
+import io.etcdagent.protocol.HealthReport.CheckView;
+import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdBinaries;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.Etcdctl;
@@ -27,6 +34,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -34,6 +42,8 @@ import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 @Tag("ci")
 class HttpApiProbeIT {
@@ -153,7 +163,62 @@ class HttpApiProbeIT {
         }
     }
 
-    private static void changeV2Key(URI url, String method) throws IOException {
+    /** patroni/patroni#3242. etcd takes a snapshot after each entry, or else has the requests only in its WAL. */
+    @ParameterizedTest
+    @CsvSource({
+        "100000, '', false",
+        "100000, PUT, true",
+        "100000, PUT DELETE, false",
+        "1, '', false",
+        "1, PUT, true",
+        "1, PUT DELETE, false"
+    })
+    void setupChecks_v2ApiTurnedOff_warnsOnlyOfRemainingKeys(int snapshotCount, String methods, boolean warns)
+            throws Exception {
+        Assumptions.assumeTrue(EtcdBinaries.minorVersion() <= 5);
+        try (LocalCluster cluster =
+                LocalCluster.plain(1, List.of("--enable-v2=true", "--snapshot-count=" + snapshotCount))) {
+            EtcdProcess etcd = cluster.member(0);
+            for (String method : methods.isEmpty() ? List.<String>of() : List.of(methods.split(" ", -1))) {
+                changeV2Key(etcd.clientUrl(), method);
+            }
+            assertEquals(warns ? List.of("v2-data") : List.of(), findV2Warnings(settings(etcd)));
+            etcd.stop();
+
+            List<String> command = new ArrayList<>(etcd.command());
+            command.add("--enable-v2=false");
+            Process withoutV2 = new ProcessBuilder(command)
+                    .redirectErrorStream(true)
+                    .redirectOutput(directory.resolve("etcd.log").toFile())
+                    .start();
+            try {
+                Await.until("etcd serves again", TIMEOUT, etcd::isHealthy);
+                assertEquals(
+                        warns ? List.of("v2-api-off") : List.of(),
+                        findV2Warnings(settings(etcd, "ETCD_ENABLE_V2=false")));
+            } finally {
+                withoutV2.destroyForcibly().waitFor();
+            }
+        }
+    }
+
+    private List<String> findV2Warnings(LocalMember member) {
+        ClusterView view = ClusterFixture.of(1)
+                .version(1, "3." + EtcdBinaries.minorVersion() + ".0")
+                .cluster();
+        LocalIdentity identity = new LocalIdentity(() -> Optional.of(member), () -> view, "host");
+        SetupChecks checks = new SetupChecks(new FakeUnit(), identity, http, new SystemTime());
+        checks.onHealthCheck(view, Optional.empty());
+        checks.update();
+        // The second update reuses what the first has read.
+        checks.update();
+        return checks.warnings().stream()
+                .map(CheckView::id)
+                .filter(id -> id.startsWith("v2-"))
+                .toList();
+    }
+
+    static void changeV2Key(URI url, String method) throws IOException {
         try (Socket socket = new Socket(url.getHost(), url.getPort())) {
             String request = method + " /v2/keys/a HTTP/1.0\r\nContent-Length: 0\r\n\r\n";
             socket.getOutputStream().write(request.getBytes(StandardCharsets.UTF_8));
