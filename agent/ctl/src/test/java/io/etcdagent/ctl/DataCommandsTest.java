@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.datadir.testing.StoreWriter;
 import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
@@ -16,6 +17,8 @@ import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -28,6 +31,8 @@ import java.util.Objects;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 final class DataCommandsTest extends CtlFixture {
 
@@ -79,6 +84,47 @@ final class DataCommandsTest extends CtlFixture {
         startAgent(FakeAgent.json(new BackupsView(directory.toString(), null, null, List.of(), null, null)));
 
         assertEquals("old", ctl("get", "/a", "--raw", "--file", name).out());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "V2_API_OFF, keys /service/, true",
+        "V2_API_OFF, get /service/leader, true",
+        "V2_API_OFF, get /service/ --prefix, true",
+        "V2_API_OFF, prefixes /service/, true",
+        "V2_API_OFF, prefixes, true",
+        "V2_API_OFF, keys, true",
+        "V2_API_OFF, keys /a, false",
+        "V2_DATA, keys /service/, true",
+        "JSON_GATEWAY, keys /service/, false"
+    })
+    void search_withWarning_mentionsV2Keys(DiagnosisId warning, String command, boolean mentions) throws IOException {
+        startAgent((request, connection) -> {
+            String target = request.target();
+            boolean found = !command.contains("/service/");
+            List<InspectLine> response = new ArrayList<>(List.of(HEADER));
+            if (target.startsWith(Routes.PREFIXES)) {
+                response.add(InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, List.of())));
+                if (found) {
+                    response.add(InspectLine.of(new PrefixSizeView("L2Ev", true, 1, 100, 10L)));
+                }
+            } else if (found) {
+                response.add(InspectLine.of(KEY));
+            }
+            response.add(TRAILER);
+            FakeAgent.Script script = lines(response.toArray(Record[]::new));
+            if (target.startsWith(Routes.HEALTH)) {
+                script = FakeAgent.json(
+                        ResponseFixtures.healthyReport().withReasons(List.of(Reason.of(warning, "A warning."))));
+            } else if (target.startsWith(Routes.KEYS + "/")) {
+                script = FakeAgent.json(new KeyResponse(Objects.requireNonNull(HEADER.header()), null));
+            }
+            script.respond(request, connection);
+        });
+
+        CtlResult result = ctl(command.split(" ", -1));
+
+        assertEquals(mentions, result.err().contains("This covers the v3 API only."), result.err());
     }
 
     private static FakeAgent.Script keyResponse(String value) {

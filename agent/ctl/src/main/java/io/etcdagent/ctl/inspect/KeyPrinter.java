@@ -77,6 +77,8 @@ final class KeyPrinter {
         });
         if (!hasRows) {
             source.reportNoKeys(ctl, prefix);
+        } else if (prefix.length == 0) {
+            source.mentionV2Keys(ctl);
         }
         return ExitCode.OK;
     }

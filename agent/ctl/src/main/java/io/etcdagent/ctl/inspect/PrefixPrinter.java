@@ -90,6 +90,7 @@ final class PrefixPrinter {
             source.reportNoKeys(ctl, prefix);
         } else {
             ctl.terminal().print(formatTable());
+            source.mentionV2Keys(ctl);
         }
         limitation.forEach(ctl.terminal()::printError);
         ctl.terminal().print(steps);

@@ -63,6 +63,7 @@ final class ValuePrinter {
                 source.reportNoKeys(ctl, name);
             } else {
                 reportFailure(describeAbsence(name, source.header().revision(), absence), NOT_FOUND);
+                source.mentionV2Keys(ctl);
             }
             return ExitCode.FAILED;
         }
