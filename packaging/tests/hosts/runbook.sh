@@ -41,9 +41,39 @@ scenario_runbook_keys_from_backup() {
             expected=$("${client[@]}" get --prefix --hex /shop/) && assert "${client[@]}" del --prefix /shop/ &&
             assert "${client[@]}" put /shop/config new
     } >/dev/null || return 1
-    assert run_runbook 'Get a key or a prefix back' && assert [ "$("${client[@]}" get --prefix --hex /shop/)" = "$expected" ] &&
+    assert run_runbook 'Save the script that copies keys' && assert run_runbook 'Copy the keys from a backup' &&
+        assert [ "$("${client[@]}" get --prefix --hex /shop/)" = "$expected" ] &&
         assert run_runbook 'Reset a key to its value in a backup' && assert [ "$("${client[@]}" get --print-value-only /shop/config)" = old ] &&
         assert grep -qx new "$(host_root host1)"/root/values.*/replaced
+}
+
+# etcd-io/etcd#13328. The history has values that the backup lacks, and a compaction after the first step does no harm.
+scenario_runbook_keys_from_history() {
+    local deletion_revision expected client=(etcdctl_with_long_timeout host1)
+    assert "${client[@]}" put /shop/config changed-after-the-backup >/dev/null || return 1
+    assert "${client[@]}" put /shop/new written-after-the-backup >/dev/null || return 1
+    expected=$("${client[@]}" get --prefix --hex /shop/)
+    assert exits_with 0 "${client[@]}" del --prefix /shop/ -w json || return 1
+    deletion_revision=$(sed -n 's/.*"revision":\([0-9]*\).*/\1/p' <<<"$output")
+    assert "${client[@]}" put /later kept >/dev/null || return 1
+
+    assert run_runbook 'Find the revision of the deletion' || return 1
+    assert "${client[@]}" compact "$deletion_revision" >/dev/null || return 1
+    assert run_runbook 'Save the script that copies keys' || return 1
+    assert run_runbook 'Copy the keys from the history' || return 1
+    assert [ "$("${client[@]}" get --prefix --hex /shop/)" = "$expected" ] || return 1
+    assert [ "$("${client[@]}" get --print-value-only /later)" = kept ]
+}
+
+scenario_runbook_hot_keys() {
+    local writer status=0
+    assert put_repeatedly /app/counter 1 1000 || return 1
+    while put_repeatedly /app/counter 1 50; do sleep 0.5; done &
+    writer=$!
+    assert run_runbook 'Find the keys that are written most' || status=1
+    kill "$writer"
+    wait "$writer" 2>/dev/null
+    return "$status"
 }
 
 scenario_runbook_restart() {
@@ -237,6 +267,68 @@ check_unreadable_backup() {
         assert test -z "$(compgen -G "$1/$name*")" && assert test -e "$expired" && assert on_host host1 rm "$backup_directory/$name"
 }
 
+# etcd-io/etcd#2383. Both checks through all states: healthy, without the agent, with one member down, and without a quorum.
+scenario_runbook_nagios_and_load_balancer() {
+    assert for_each_host add_nagios_user || return 1
+    assert run_runbook 'Set up a check for Nagios, Icinga or Zabbix' || return 1
+    assert exits_with 1 on_host host1 runuser -u nagios -- etcd-agentctl keys && assert output_contains 'Permission denied' || return 1
+    assert exits_with 1 on_host host1 runuser -u nagios -- etcd-agentctl stop </dev/null && assert output_contains 'Permission denied' || return 1
+    assert exits_with 3 on_host host1 runuser -u nobody -- /usr/local/bin/check_etcd || return 1
+    assert run_runbook "Set up a load balancer's health check" || return 1
+    assert await_idle_cluster || return 1
+    assert verify_report "${cluster_hosts[@]}" || return 1
+
+    assert control_agent_unit stop host1 || return 1
+    assert plugin_reports 3 'UNKNOWN: ' || return 1
+    assert balancer_gets 200 host1 || return 1
+    assert control_agent_unit start host1 || return 1
+    assert await_idle_cluster || return 1
+
+    assert make_leader host1 || return 1
+    assert on_host host3 systemctl stop etcd || return 1
+    assert plugin_reports 1 'WARNING: Cluster is degraded: host3' || return 1
+    assert balancer_gets 200 host1 || return 1
+    assert balancer_gets 000 host3 || return 1
+
+    assert on_host host2 systemctl stop etcd || return 1
+    assert plugin_reports 2 'CRITICAL: Cluster is unavailable' || return 1
+    assert balancer_gets 503 host1 || return 1
+
+    assert on_host host2 systemctl start etcd || return 1
+    assert on_host host3 systemctl start etcd || return 1
+    assert for_each_host remove_nagios_user || return 1
+    assert restore_cluster_state
+}
+
+# patroni/patroni#3242. The v2 requests stay in the WAL, so the upgrades need the new hosts that they create.
+scenario_runbook_v2_api() {
+    assert exits_with 0 on_host host1 grep -rlF '404 page not found' /usr/share/doc/etcd-agent || return 1
+    assert exits_with 0 ctl host1 health --detail && assert output_lacks 'v2 keys' || return 1
+    assert run_runbook 'Turn the v2 API on' || return 1
+    assert await_idle_cluster || return 1
+    assert verify_report "${cluster_hosts[@]}" || return 1
+    assert v2_request PUT service/pg/config -d value=1 || return 1
+
+    assert for_each_host remove_setting ETCD_ENABLE_V2 || return 1
+    assert exits_with 3 ctl host1 restart --dry-run && log "$output" && assert output_contains 'would turn the v2 API off' || return 1
+    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 --override preflight --reason 'hide the keys' || return 1
+    assert await_idle_cluster || return 1
+    assert verify_report "${cluster_hosts[@]}" || return 1
+    assert mentions host1 'its v2 API is off' || return 1
+    assert run_runbook 'Patroni gets "404 page not found"' || return 1
+    assert exits_with 0 ctl host1 keys /service/ && assert output_contains 'covers the v3 API only' || return 1
+    assert exits_with 0 ctl host1 prefixes && assert output_contains 'covers the v3 API only' || return 1
+
+    assert run_runbook 'Turn the v2 API on' || return 1
+    assert await_idle_cluster || return 1
+    assert verify_report "${cluster_hosts[@]}" || return 1
+    assert v2_request GET service/pg/config || return 1
+
+    expected_down=("${cluster_hosts[@]}")
+    assert run_runbook 'Leave the v2 API' || return 1
+    assert await 60 search_lacks_v2_hint
+}
+
 # The purge drops the settings of the earlier scenarios, so this runs right before the hosts are recreated.
 scenario_runbook_setup_and_uninstall() {
     local name
@@ -321,6 +413,7 @@ run_runbook() {
 # Replaces the guides' example values with those of the test hosts.
 localize_runbook() {
     sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
+        -e "s/deleted at revision 21\$/deleted at revision ${deletion_revision:-}/" -e "s/--rev 20\$/--rev $((${deletion_revision:-0} - 1))/" \
         -e "s/etcd-20270104T015641Z-r2968[.]db/${upgrade_backup:-}/" \
         -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g" -e "s|https://s3[.]example[.]org|http://$s3_address|"
 }
@@ -383,6 +476,29 @@ served_certificate() {
 
 # history_mentions HOST TEXT
 history_mentions() { [[ $(ctl "$1" history) = *"$2"* ]] || { sleep 1; return 1; }; }
+
+add_nagios_user() { on_host "$1" useradd --system nagios; }
+remove_nagios_user() { on_host "$1" userdel nagios; }
+
+# plugin_reports STATUS PREFIX: waits until the guide's plugin on host1 has this exit status, and one line with this prefix.
+plugin_reports() { await 60 plugin_matches "$@" || fail "the plugin does not report '$2': $output"; }
+
+plugin_matches() {
+    local start=$SECONDS status=0
+    output=$(on_host host1 runuser -u nagios -- /usr/local/bin/check_etcd 2>&1) || status=$?
+    log "    after $((SECONDS - start)) s, exit status $status: $output"
+    [[ $status = "$1" && $output = "$2"* && $output != *$'\n'* ]] || { sleep 1; return 1; }
+}
+
+# balancer_gets HTTP_STATUS HOST: waits for this answer to the guide's health check. 000 stands for no answer.
+balancer_gets() { await 60 health_status_is "$@"; }
+
+health_status_is() {
+    [ "$(run_on_bridge curl -s --noproxy '*' --max-time 10 -o /dev/null -w '%{http_code}' \
+        "http://$(host_address "$2"):2381/health?exclude=NOSPACE")" = "$1" ]
+}
+
+search_lacks_v2_hint() { output=$(ctl host1 keys /service/ 2>&1) && [[ $output != *'v3 API'* ]]; }
 
 disable_guard_unit() { on_host "$1" systemctl disable -q --now etcd-agent-guard; }
 
