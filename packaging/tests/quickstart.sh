@@ -55,7 +55,7 @@ test_interrupt() {
     job=$!
     set +m
     # Wait for output from etcd-agentctl, so that it is already in the process group.
-    if ! await 180 grep -q '^Rolling restart ' "$directory/out"; then
+    if ! await 180 grep -q '^Rolling restart' "$directory/out"; then
         cat "$directory/out" >&2
         failed=1
     fi

@@ -9,7 +9,7 @@ scenario_cause_is_planned_work() {
     assert make_leader host1 || return 1
     ctl host1 rolling-restart -y --settle 8s >/dev/null &
     rollout=$!
-    shows_first_screen host1 'is restarting (rolling restart, 1 of 3).' || return 1
+    shows_first_screen host1 'is restarting (rolling restart, 0 of 3 members done).' || return 1
     assert [ -z "$(grep -E '[0-9a-f]{8}|pid' <<<"$output")" ] || return 1
     run_printed_step host1 'rollout watch' || return 1
     assert wait "$rollout"

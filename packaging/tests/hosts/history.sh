@@ -11,7 +11,7 @@ scenario_history_of_a_week() {
     assert create_operator || return 1
     assert make_leader host1 || return 1
     assert exits_with 0 on_all_hosts rolling-restart -y --settle 0 --reason CHG-1 || return 1
-    rollout=$(first_id)
+    rollout=$(output=$(api host1 /v1/rollouts/current) first_id)
     assert exits_with 0 ctl host1 restart --if-required || return 1
     for _ in {2..100}; do assert restart_is_skipped host1 || return 1; done
 
@@ -85,7 +85,7 @@ scenario_history_of_maintenance() {
     for _ in 1 2; do assert exits_with 0 ctl host2 start --settle 0 || return 1; done
     assert exits_with 1 ctl host2 restart --settle 0 -- false || return 1
     assert exits_with 0 ctl host1 rolling-restart -y --if-required || return 1
-    assert exits_with 0 ctl host1 history "$(first_id)" || return 1
+    assert exits_with 0 ctl host1 history "$(output=$(api host1 /v1/rollouts/current) first_id)" || return 1
     log "$output"
 
     assert enable_guard host2 || return 1

@@ -56,11 +56,11 @@ public record RolloutView(
                 && membersInState(RolloutMemberState.RUNNING).isEmpty();
     }
 
-    /** Returns its kind and whose turn it is, such as {@code rolling restart, 1 of 3}. */
+    /** Returns its kind and its progress, such as {@code rolling restart, 1 of 3 members done}. */
     public String describeProgress() {
         long done = members.stream().filter(member -> member.state().isDone()).count();
         String name = kind.displayName().toLowerCase(Locale.ROOT);
-        return name + ", " + Math.min(done + 1, members.size()) + " of " + members.size();
+        return name + ", " + done + " of " + members.size() + " members done";
     }
 
     public List<RolloutMemberView> membersInState(RolloutMemberState memberState) {

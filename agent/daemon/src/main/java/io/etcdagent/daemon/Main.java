@@ -58,7 +58,7 @@ public final class Main {
             Stopping the agent does not stop etcd.
             Query the agent with etcd-agentctl, or with: curl --unix-socket SOCKET http://agent/v1/health
 
-              --check-config   Print each setting with its value and source, the discovered etcd
+              --check-config   Print the settings that are set, with their sources, the discovered etcd
                                configuration, and any problems. Reads /etc/default/etcd-agent, and connects to etcd.
                                When run as root, switches to etcd's user for the checks.
               --check-start    Check whether it is safe to start etcd now. Used by the rescue timer.

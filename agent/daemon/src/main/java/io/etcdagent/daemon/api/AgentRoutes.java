@@ -94,7 +94,7 @@ public final class AgentRoutes {
                         request -> agent.guard()
                                 .decide(
                                         RequestParser.read(request, GuardRequest.class),
-                                        request.caller().name())),
+                                        request.caller().requester())),
                 new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
                 get(
                         Routes.OPERATIONS,
@@ -285,7 +285,10 @@ public final class AgentRoutes {
         AcceptRollbackRequest body = RequestParser.parseAcceptRollback(request);
         try {
             return agent.rollbackAcceptor()
-                    .accept(request.caller().name(), RequestParser.normalizeReason(body.reason()), body.acceptLoss());
+                    .accept(
+                            request.caller().requester(),
+                            RequestParser.normalizeReason(body.reason()),
+                            body.acceptLoss());
         } catch (RequestRefusedException e) {
             if (!e.failedGates().isEmpty() || !e.notice().next().isEmpty()) {
                 throw OperationsApi.toApiException(e);

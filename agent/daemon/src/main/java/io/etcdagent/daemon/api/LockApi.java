@@ -77,7 +77,7 @@ final class LockApi implements AgentApi.Locks {
             unlocker.unlock(
                     request.operation(),
                     RequestParser.normalizeReason(request.reason()),
-                    caller.name(),
+                    caller.requester(),
                     request.force());
         } catch (RequestRefusedException e) {
             throw ProblemType.CONFLICT.toException(e.notice(), e);

@@ -38,7 +38,7 @@ final class OperationsApi implements AgentApi.Operations {
             if (operations.findByKey(key).isEmpty()) {
                 restartCheck.refuseIfRestarting(request.kind());
             }
-            return operations.submit(request, caller.name(), Duration.ZERO, key);
+            return operations.submit(request, caller.requester(), Duration.ZERO, key);
         } catch (RequestRefusedException e) {
             throw toApiException(e);
         }

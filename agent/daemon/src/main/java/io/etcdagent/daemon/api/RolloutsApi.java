@@ -36,7 +36,7 @@ final class RolloutsApi implements AgentApi.Rollouts {
     public RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller)
             throws ApiException {
         try {
-            return rollouts.submit(request, caller.name(), key);
+            return rollouts.submit(request, caller.requester(), key);
         } catch (RequestRefusedException e) {
             refusalListener.accept(e.failedGates());
             throw OperationsApi.toApiException(e);
@@ -51,7 +51,7 @@ final class RolloutsApi implements AgentApi.Rollouts {
                     Optional.ofNullable(request.rollout()),
                     Optional.ofNullable(request.pausedSince()),
                     targetState,
-                    caller.name(),
+                    caller.requester(),
                     RequestParser.normalizeReason(request.reason()));
         } catch (RequestRefusedException e) {
             throw OperationsApi.toApiException(e);

@@ -27,8 +27,10 @@ import java.time.Clock;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.EnumSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Function;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -49,8 +51,9 @@ public record ConfigReport(
         EtcdDiscovery.DiscoveryResult discoveryResult,
         List<ConfigProblem> problems) {
 
-    /** The maximum width of the value column. Longer values do not widen it. */
-    private static final int MAX_ALIGNED_VALUE_WIDTH = 48;
+    /** The settings that are listed even if they are not set, because they say how the agent reaches etcd. */
+    private static final Set<Setting> CONNECTION_SETTINGS =
+            EnumSet.of(Setting.ENDPOINT, Setting.CACERT, Setting.CERT, Setting.KEY, Setting.ETCD_USER, Setting.UNIT);
 
     /**
      * Resolves and validates the settings.
@@ -194,12 +197,14 @@ public record ConfigReport(
         return errors.isEmpty() && problems.stream().noneMatch(ConfigProblem::blocking);
     }
 
-    /** Prints the settings, the discovered etcd configuration and the problems. Does not print the errors. */
+    /** Prints the settings that matter, the discovered etcd configuration and the problems. Does not print the errors. */
     public void print(PrintStream out) {
         List<List<String>> rows = new ArrayList<>();
         for (Setting setting : Setting.values()) {
-            SourcedValue<String> value = values.get(setting).orElse(new SourcedValue<>("-", "not set"));
-            rows.add(List.of(setting.variable(), value.value(), value.source()));
+            if (values.isSet(setting) || CONNECTION_SETTINGS.contains(setting)) {
+                SourcedValue<String> value = values.get(setting).orElse(new SourcedValue<>("-", "not set"));
+                rows.add(List.of(setting.variable(), value.value(), value.source()));
+            }
         }
         discoveryResult.member().ifPresent(member -> {
             EtcdSettings etcd = member.settings();
@@ -214,12 +219,7 @@ public record ConfigReport(
             addRow(rows, "certificate", member.serverCertificate().flatMap(ignored -> etcd.path("cert-file")));
         });
         int nameWidth = rows.stream().mapToInt(row -> row.get(0).length()).max().orElse(0);
-        int valueWidth = rows.stream()
-                .mapToInt(row -> row.get(1).length())
-                .filter(length -> length <= MAX_ALIGNED_VALUE_WIDTH)
-                .max()
-                .orElse(0);
-        String format = "%-" + nameWidth + "s  %-" + valueWidth + "s  %s%n";
+        String format = "%-" + nameWidth + "s  %s  %s%n";
         rows.forEach(row -> out.printf(format, row.toArray()));
         problems.forEach(problem -> out.println((problem.blocking() ? "PROBLEM  " : "warning  ") + problem.describe()));
     }

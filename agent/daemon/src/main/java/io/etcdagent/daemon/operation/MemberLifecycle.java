@@ -237,7 +237,7 @@ public final class MemberLifecycle {
                     .withDetail(assessment.cause())
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
-                    .withNext(NextStep.findCause());
+                    .withNext(NextStep.findCause().withPurpose("To see what to do"));
             if (down) {
                 // Drop the gates' advice: they know only that the unit has failed. The notice points to the cause.
                 return OperationResult.unfinished(notice)

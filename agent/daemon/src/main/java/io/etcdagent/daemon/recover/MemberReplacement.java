@@ -444,7 +444,7 @@ abstract class MemberReplacement extends ResumableOperation {
     }
 
     private String blockReason() {
-        return run.checkpoint().kind().displayName() + " " + run.id() + " has not installed the new data yet.";
+        return run.checkpoint().kind().displayName() + " has not installed the new data yet.";
     }
 
     /**

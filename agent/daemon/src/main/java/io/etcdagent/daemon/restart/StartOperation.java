@@ -78,7 +78,7 @@ public final class StartOperation extends Operation {
         }
         if (!failedGates.isEmpty()) {
             OperationResult refusal = OperationResult.refused(run.request().kind(), failedGates);
-            return stopped == null || isUnitActive()
+            return isUnitActive() && !observation.isInRestartLoop()
                     ? refusal
                     : refusal.withNotice(Notice.of(run.node().memberName() + " is still down."));
         }

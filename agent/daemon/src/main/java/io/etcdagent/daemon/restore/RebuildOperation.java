@@ -154,8 +154,7 @@ public final class RebuildOperation extends ResumableOperation {
         } catch (EtcdException e) {
             // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.
             return Optional.of(new PendingWork.MemberUnhealthy(
-                    Notice.of(run.request().kind().displayName() + " " + run.id()
-                                    + " is waiting for etcd to serve the new data.")
+                    Notice.of(run.request().kind().displayName() + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
                             .withNext(NextStep.findCause())));
         }
@@ -419,7 +418,7 @@ public final class RebuildOperation extends ResumableOperation {
                 return failWithoutData();
             }
             // This is the point of no return.
-            restoredData.data().blockStart(oldDataSuffix(), "Rebuild " + run.id() + " is replacing the data.");
+            restoredData.data().blockStart(oldDataSuffix(), "A rebuild is replacing the data.");
             // A reboot may have started etcd on the new data before the checkpoint was written.
             lifecycle.stopEtcd();
             // This also completes an installation that a crash has interrupted.

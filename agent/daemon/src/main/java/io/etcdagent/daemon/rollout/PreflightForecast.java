@@ -64,7 +64,9 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
                     .add(NextStep.sanitizeName(Rollout.label(member)));
         }
         return namesByMethod.entrySet().stream()
-                .map(entry -> entry.getKey().describe(Place.joinWords(entry.getValue())))
+                .map(entry -> entry.getKey()
+                        .describe(Place.joinWords(
+                                entry.getValue().stream().sorted().toList())))
                 .toList();
     }
 

@@ -80,9 +80,9 @@ public record Rollout(
         return clusterId.equals(cluster.hex());
     }
 
-    /** Returns the kind and the ID, such as "Rolling restart r-1". */
+    /** Returns what messages call the rollout, such as "Rolling restart". */
     String title() {
-        return view.kind().displayName() + " " + id();
+        return view.kind().displayName();
     }
 
     /** Returns the requester for the audit log. The name is labeled "unverified" because it was read from etcd. */
@@ -109,7 +109,7 @@ public record Rollout(
     }
 
     static String labels(List<RolloutMemberView> members) {
-        return members.stream().map(Rollout::label).collect(Collectors.joining(", "));
+        return members.stream().map(Rollout::label).sorted().collect(Collectors.joining(", "));
     }
 
     /** Returns whether the plan has found that no member needs its defragmentation. */

@@ -211,7 +211,7 @@ final class RolloutPlanner {
                         kind,
                         node.qualifyRequester(requestedBy),
                         time.now().truncatedTo(ChronoUnit.SECONDS).toString())
-                .notice(Notice.of(kind.displayName() + " " + id + " is running."))
+                .notice(Notice.of(kind.displayName() + " is running."))
                 .reason(Objects.requireNonNullElse(request.reason(), "").strip())
                 .ifRequired(request.ifRequired())
                 .settleMillis(

@@ -116,8 +116,8 @@ public final class RolloutStore {
                 Notice.of(rollout.title() + " was aborted: its hook or window needs etcd-agent 0.5.0 on every host.");
         Rollout aborted = rollout.end(RolloutState.ABORTED, notice, time.timestamp());
         return write(aborted)
-                .orElseThrow(() -> new CoordinationException(
-                        "Cannot abort " + rollout.id() + " yet, because it has just changed"));
+                .orElseThrow(
+                        () -> new CoordinationException("Cannot abort the rollout yet, because it has just changed"));
     }
 
     /** Returns the rollout with the given ID, or empty if it is not among the recent ones. */
@@ -185,7 +185,7 @@ public final class RolloutStore {
         String key = keys.rollout(rollout.id());
         String value = FORMAT.write(key, rollout);
         List<KeyValue> existing = listOldestFirst();
-        String errorMessage = "Cannot determine whether rollout " + rollout.id() + " was started";
+        String errorMessage = "Cannot determine whether the rollout was started";
         return CoordinationException.wrap(errorMessage, () -> {
             Transaction transaction = Transaction.begin().ifModifiedAt(keys.currentRollout(), pointerRevision);
             for (KeyValue expired : existing.subList(0, Math.max(0, existing.size() - HISTORY_SIZE + 1))) {

@@ -221,10 +221,7 @@ final class RolloutWorker {
         if (events.isPresent()) {
             OperationView operation = events.get().view();
             if (!rollout.isRunning()) {
-                cancel(
-                        operation,
-                        "rollout " + rollout.id() + " is "
-                                + rollout.view().state().wireName());
+                cancel(operation, "the rollout is " + rollout.view().state().wireName());
             }
             reportOperation(rollout, localMember, operation);
             return;
@@ -365,8 +362,8 @@ final class RolloutWorker {
     private Optional<Notice> blocker() {
         Optional<OperationView> current = operations.current();
         if (current.isPresent()) {
-            return Optional.of(Notice.of("Operation " + current.get().id() + " ("
-                    + current.get().kind().wireName() + ") is running on that node."));
+            return Optional.of(
+                    Notice.of("Another operation (" + current.get().kind().wireName() + ") is running on that node."));
         }
         PendingWork pendingWork = operations.pendingWork();
         return pendingWork instanceof PendingWork.None ? Optional.empty() : Optional.of(pendingWork.notice());

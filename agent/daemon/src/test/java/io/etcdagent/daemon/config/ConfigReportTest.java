@@ -218,5 +218,6 @@ class ConfigReportTest {
                 "PROBLEM  a file cannot be read. Fix its permissions")) {
             assertTrue(lines.stream().anyMatch(line -> line.matches(pattern)), () -> pattern + " in " + lines);
         }
+        assertTrue(lines.size() < 20, lines::toString);
     }
 }

@@ -84,8 +84,7 @@ final class RolloutControlIT {
                     "the operation is canceled",
                     TIMEOUT,
                     log::lines,
-                    lines -> lines.toString()
-                            .contains("before the stop, because rollout " + rollout.id() + " is paused"));
+                    lines -> lines.toString().contains("before the stop, because the rollout is paused"));
         }
         points.disarm();
         RolloutMemberView member =

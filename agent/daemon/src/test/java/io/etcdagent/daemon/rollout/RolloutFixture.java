@@ -26,7 +26,7 @@ final class RolloutFixture {
 
     static Rollout rollout(String id) {
         RolloutView view = RolloutView.builder(id, RolloutKind.RESTART, "uid 0", "2026-11-23T12:00:00Z")
-                .notice(Notice.of("Rolling restart " + id + " is running."))
+                .notice(Notice.of("Rolling restart is running."))
                 .reason("upgrade")
                 .settleMillis(2000)
                 .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))

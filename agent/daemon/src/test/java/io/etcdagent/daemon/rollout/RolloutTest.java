@@ -101,19 +101,19 @@ final class RolloutTest {
         Rollout done = withStates(initial, SUCCEEDED, SUCCEEDED, SUCCEEDED).conclude(NOW);
         assertEquals(RolloutState.SUCCEEDED, done.view().state());
         assertEquals(
-                "Rolling restart r1 succeeded: 3 of 3 members restarted and verified.",
+                "Rolling restart succeeded: 3 of 3 members restarted and verified.",
                 done.view().message());
         assertEquals(NOW, done.view().endedAt());
         assertSame(done, done.conclude("later"));
 
         assertEquals(
-                "Rolling restart r1 succeeded: 2 of 3 members restarted and verified, 1 skipped.",
+                "Rolling restart succeeded: 2 of 3 members restarted and verified, 1 skipped.",
                 withStates(initial, SUCCEEDED, SKIPPED, SUCCEEDED)
                         .conclude(NOW)
                         .view()
                         .message());
         assertEquals(
-                "Rolling restart r1 succeeded: all members were skipped.",
+                "Rolling restart succeeded: all members were skipped.",
                 withStates(initial, SKIPPED, SKIPPED, SKIPPED)
                         .conclude(NOW)
                         .view()
@@ -127,7 +127,7 @@ final class RolloutTest {
 
         assertEquals(RolloutState.PAUSED, paused.view().state());
         assertEquals(
-                "Rolling restart r1 was paused automatically: m2 failed. Status of m2.",
+                "Rolling restart was paused automatically: m2 failed. Status of m2.",
                 paused.view().message());
         assertEquals(
                 new RolloutPause(null, "m2 failed. Status of m2.", NOW),
@@ -185,7 +185,7 @@ final class RolloutTest {
         Rollout paused = initial.transitionTo(RolloutState.PAUSED, "uid 0", "incident", NOW);
 
         assertEquals(
-                "Rolling restart r1 was paused by uid 0. Reason: incident.",
+                "Rolling restart was paused by uid 0. Reason: incident.",
                 paused.view().message());
         assertEquals(new RolloutPause("uid 0", "incident", NOW), paused.view().pause());
         assertTrue(paused.view().isIdle());
@@ -200,7 +200,7 @@ final class RolloutTest {
         Rollout resumed = paused.transitionTo(RolloutState.RUNNING, "uid 1", "repaired", NOW);
 
         assertEquals(
-                "Rolling restart r1 was resumed by uid 1. Reason: repaired.",
+                "Rolling restart was resumed by uid 1. Reason: repaired.",
                 resumed.view().message());
         assertNull(resumed.view().pause());
         RolloutMemberView retried = resumed.member(M2).orElseThrow();
@@ -224,7 +224,7 @@ final class RolloutTest {
         RequestRefusedException exception =
                 assertThrows(RequestRefusedException.class, () -> pausedAgain.requireSamePause("first"));
         assertEquals(
-                "Rolling restart r1 was paused again at second.",
+                "Rolling restart was paused again at second.",
                 exception.notice().summary());
     }
 
@@ -233,7 +233,7 @@ final class RolloutTest {
     void transitionTo_rolloutEnded_isRefused(RolloutState target) throws Exception {
         Rollout aborted = initial.transitionTo(RolloutState.ABORTED, "uid 0", "wrong version", NOW);
         assertEquals(
-                "Rolling restart r1 was aborted by uid 0. Reason: wrong version.",
+                "Rolling restart was aborted by uid 0. Reason: wrong version.",
                 aborted.view().message());
         assertEquals(NOW, aborted.view().endedAt());
 
@@ -242,8 +242,7 @@ final class RolloutTest {
 
         assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
         assertEquals(
-                "Rolling restart r1 has already been aborted.",
-                exception.notice().summary());
+                "Rolling restart has already been aborted.", exception.notice().summary());
         assertSame(aborted, aborted.transitionTo(RolloutState.ABORTED, "uid 0", "", "later"));
     }
 
@@ -252,7 +251,7 @@ final class RolloutTest {
         Notice cause = Notice.of("Stalled.").withNext(NextStep.findCause());
 
         assertEquals(
-                Notice.of("Rolling restart r1 was paused automatically: Stalled."),
+                Notice.of("Rolling restart was paused automatically: Stalled."),
                 initial.pauseAutomatically(cause, NOW).view().notice());
     }
 
@@ -269,7 +268,7 @@ final class RolloutTest {
 
         assertEquals(RolloutState.FAILED, ended.view().state());
         assertEquals(
-                "Rolling restart r1 was refused on m1. Refused. others-healthy: m3 is down.",
+                "Rolling restart was refused on m1. Refused. others-healthy: m3 is down.",
                 ended.view().message());
     }
 

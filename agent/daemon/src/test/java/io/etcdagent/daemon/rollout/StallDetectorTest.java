@@ -56,7 +56,7 @@ final class StallDetectorTest {
 
         assertEquals(RolloutState.PAUSED, poll().view().state());
         assertEquals(
-                Notice.of("Rolling restart r1 was paused automatically: m1 has no running agent."),
+                Notice.of("Rolling restart was paused automatically: m1 has no running agent."),
                 poll().view().notice());
     }
 
@@ -66,7 +66,7 @@ final class StallDetectorTest {
 
         assertTrue(pausesWithin(Duration.ofMinutes(3)));
         assertEquals(
-                Notice.of("Rolling restart r1 was paused automatically: m1 did not start its step within 3 min.")
+                Notice.of("Rolling restart was paused automatically: m1 did not start its step within 3 min.")
                         .withDetail("Its agent (version 0.9) is running on host-11."),
                 poll().view().notice());
     }

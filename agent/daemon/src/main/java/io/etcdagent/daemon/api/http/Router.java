@@ -165,7 +165,8 @@ public final class Router {
         Caller caller = request.caller();
         if (!caller.role().includes(route.role())) {
             throw ProblemType.FORBIDDEN.toException("Permission denied. " + forbiddenHint + " " + route
-                    + " requires the role '" + route.role().wireName() + "', but " + caller.name() + " has the role '"
+                    + " requires the role '" + route.role().wireName() + "', but " + caller.requester()
+                    + " has the role '"
                     + caller.role().wireName() + "'.");
         }
         // Ignoring a parameter such as ?dryRun=true would run the real operation.

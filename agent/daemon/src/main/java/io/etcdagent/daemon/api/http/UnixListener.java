@@ -263,7 +263,8 @@ public final class UnixListener implements AutoCloseable {
         Caller caller(int uid, int pid) {
             String client = "uid=" + uid + (names.containsKey(uid) ? " (" + names.get(uid) + ")" : "");
             Role role = uid == 0 || uid == agentUid ? Role.OPERATE : Role.OBSERVE;
-            return new Caller(client + " pid=" + pid, client, role, /* local= */ true);
+            return new Caller(
+                    client + " pid=" + pid, client, role, /* local= */ true, names.getOrDefault(uid, "user " + uid));
         }
     }
 }

@@ -100,7 +100,7 @@ public final class DisruptionRecord {
                 case REMOVE -> "is removing another member";
                 case JOIN -> "is joining the cluster";
                 case LEAVE -> "is leaving the cluster";
-                case REBOOT_LOCK -> "holds the reboot lock";
+                case REBOOT_LOCK -> "is rebooting";
                 default -> "is under maintenance";
             };
         }

@@ -181,12 +181,7 @@ final class HostRows extends Rows {
     }
 
     Plan examine() {
-        Step step = Step.FIND_CAUSE;
-        return Plan.of(
-                RepairAction.DIAGNOSE,
-                state.intent() == Intent.KEEP_STOPPED
-                        ? step.withPurpose("To check whether etcd can be started")
-                        : step);
+        return Plan.of(RepairAction.DIAGNOSE, Step.FIND_CAUSE.withPurpose("To see what to do"));
     }
 
     Plan checkUnit() {

@@ -538,7 +538,7 @@ record Evidence(
     ConditionResult stoppedForMaintenance() {
         return lastOperation
                 .filter(operation -> operation.explains(observation.unit()))
-                .map(operation -> ConditionResult.met("The operation ID is " + operation.operationId() + "."))
+                .map(operation -> ConditionResult.met("No start has been requested since."))
                 .orElseGet(() -> ConditionResult.unmet("This agent did not stop the member for maintenance."));
     }
 

@@ -403,7 +403,7 @@ final class CrashRecovery {
                 && !startIfSafe(stoppingOperation.operationId())) {
             return START_FAILED;
         }
-        String name = replacement.kind().displayName() + " " + replacement.operationId();
+        String name = replacement.kind().displayName();
         try {
             membershipCleanup.run(replacement);
             return new PendingWork.Cleanup(Notice.of(name + " had no effect and was cleaned up."), /* done= */ true);
@@ -538,7 +538,7 @@ final class CrashRecovery {
                         .withNext(unit.spelling().spell(Steps.START))
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
                         .withNext(unit.spelling().spell(Steps.RELEASE_REBOOT_LOCK));
-        return notice.withDetail("Operation " + stop.operationId() + " was requested by " + stop.requestedBy()
+        return notice.withDetail("That was requested by " + stop.requestedBy()
                 + (stop.reason().isEmpty() ? "" : " (reason: " + stop.reason() + ")") + ".");
     }
 

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruptio
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
@@ -76,7 +77,7 @@ public final class DisruptionUnlocker {
         }
         LocalNode node = localEtcd.node().orElse(null);
         boolean local = node != null && node.isOriginOf(disruption);
-        String label = disruption.memberName() + " (" + disruption.memberId() + ")";
+        String label = Member.label(disruption.memberName(), MemberId.parse(disruption.memberId()));
         if (local) {
             refuseIfBusy(label);
         }
@@ -112,10 +113,9 @@ public final class DisruptionUnlocker {
         }
         OperationView running = operations.current().orElse(null);
         if (running != null) {
-            throw refusal(Notice.of(
-                            "Operation " + running.id() + " (" + running.kind().wireName() + ", phase "
-                                    + running.phase().wireName() + ") is running on " + label
-                                    + " and will remove the record when it ends.")
+            throw refusal(Notice.of("An operation (" + running.kind().wireName() + ", phase "
+                            + running.phase().wireName() + ") is running on " + label
+                            + " and will remove the record when it ends.")
                     .withNext(NextCommands.STATUS));
         }
     }

@@ -357,8 +357,7 @@ public final class Operations implements AutoCloseable {
     private synchronized void refuseIfBusy(OperationKind kind) throws RequestRefusedException {
         OperationView running = current().orElse(null);
         if (running != null) {
-            Notice notice = Notice.of("Another operation (" + running.kind().wireName() + " " + running.id()
-                            + ") is running on this node.")
+            Notice notice = Notice.of("Another operation (" + running.kind().wireName() + ") is running on this node.")
                     .withNext(NextCommands.LIST_OPERATIONS);
             throw new RequestRefusedException(Reason.CONFLICT, notice, ConflictView.of(running));
         }
@@ -416,14 +415,13 @@ public final class Operations implements AutoCloseable {
         if (view.state() != OperationState.RUNNING) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "Operation " + id + " is no longer running (state: "
-                            + view.state().wireName() + ").",
+                    "The operation is no longer running (state: " + view.state().wireName() + ").",
                     ConflictView.of(view));
         }
         if (tracked.operation() == null || !tracked.operation().run.cancel()) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "Operation " + id + " has reached the '" + view.phase().wireName()
+                    "The operation has reached the '" + view.phase().wireName()
                             + "' phase and can no longer be canceled.",
                     ConflictView.of(view));
         }
@@ -571,7 +569,7 @@ public final class Operations implements AutoCloseable {
                 // recommends is accepted.
                 processPendingWork();
             } else if (result.unfinished()) {
-                Notice notice = result.notice().asCauseOf("Operation " + operation.run.id() + " is not finished.");
+                Notice notice = result.notice().asCauseOf(request.kind().displayName() + " is not finished.");
                 // A member that has failed its start gates can be recovered before the first pass of crash recovery.
                 boolean unhealthy = !request.kind().changesMembership()
                         && operation.run.checkpoint().phase() == Phase.VERIFY
@@ -728,8 +726,7 @@ public final class Operations implements AutoCloseable {
         }
         // Setting the pending work blocks new requests. A request that was accepted during the check above takes
         // precedence.
-        setPendingWork(new PendingWork.Cleanup(
-                checkpoint.kind().displayName() + " " + checkpoint.operationId() + " is being resumed."));
+        setPendingWork(new PendingWork.Cleanup(checkpoint.kind().displayName() + " is being resumed."));
         if (current().isPresent()) {
             return;
         }

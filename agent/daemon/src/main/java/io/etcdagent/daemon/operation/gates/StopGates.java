@@ -405,10 +405,9 @@ public final class StopGates {
         if (record instanceof RecordState.Owned owned) {
             return pass("The disruption record belongs to this operation, " + owned.operation() + ".");
         }
-        if (record instanceof RecordState.Removed removed) {
+        if (record instanceof RecordState.Removed) {
             return fail(
-                    "The disruption record of operation " + removed.operation()
-                            + " was removed, so other members could be stopped at the same time.",
+                    "The disruption record of this operation was removed, so other members could be stopped at the same time.",
                     NextStep.at(
                             Place.EVERY_HOST,
                             "To see who removed it",

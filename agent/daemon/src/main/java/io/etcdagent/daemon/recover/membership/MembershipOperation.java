@@ -135,9 +135,9 @@ abstract class MembershipOperation extends ResumableOperation {
             return Optional.empty();
         }
         // The quorum may be permanently lost, so a rebuild must still be accepted.
-        return Optional.of(new PendingWork.MemberUnhealthy(Notice.of(
-                        "Operation " + run.id() + " (" + run.request().kind().wireName() + ") is waiting for a quorum.")
-                .withNext(NextStep.here("To check the cluster", Show.CAUSE))));
+        return Optional.of(new PendingWork.MemberUnhealthy(
+                Notice.of(run.request().kind().displayName() + " is waiting for a quorum.")
+                        .withNext(NextStep.here("To check the cluster", Show.CAUSE))));
     }
 
     final OperationResult unconfirmedRemoval() {

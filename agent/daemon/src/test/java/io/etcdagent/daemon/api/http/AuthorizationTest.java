@@ -46,8 +46,9 @@ class AuthorizationTest {
     void localCaller_isNamedByUidAndUserName() {
         List<String> passwd = List.of("root:x:0:0::/root:/bin/sh", "toor:x:0:0::/:", "broken", "a:x:b");
         UnixListener.LocalUsers users = new UnixListener.LocalUsers(115, UnixListener.LocalUsers.parsePasswd(passwd));
-        assertEquals(new Caller("uid=0 (root) pid=123", "uid=0 (root)", Role.OPERATE, true), users.caller(0, 123));
-        assertEquals(new Caller("uid=7 pid=123", "uid=7", Role.OBSERVE, true), users.caller(7, 123));
+        assertEquals(
+                new Caller("uid=0 (root) pid=123", "uid=0 (root)", Role.OPERATE, true, "root"), users.caller(0, 123));
+        assertEquals(new Caller("uid=7 pid=123", "uid=7", Role.OBSERVE, true, "user 7"), users.caller(7, 123));
         assertEquals(Role.OPERATE, users.caller(115, 123).role(), "the agent's user is an operator");
     }
 
@@ -67,7 +68,7 @@ class AuthorizationTest {
             Curl.Result denied =
                     Curl.awaitResult(curlAsNobody(server, "-X", "DELETE", "http://localhost/v1/operations/5f3a"));
             assertEquals(403, denied.status());
-            assertTrue(denied.body().contains("uid=65534"), denied.body());
+            assertTrue(denied.body().contains("but nobody has the role"), denied.body());
             assertTrue(denied.body().contains(ProblemType.FORBIDDEN.uri()), denied.body());
         }
     }
