@@ -68,7 +68,7 @@ def parse_step(entry, here):
 def parse_steps(screen):
     """Returns the steps of the first list after "Next:"."""
     block = NEXT.search(screen["output"])
-    entries = join_lines(" " * (len(block[1]) + len("Next:")) + block[2]) if block else []
+    entries = join_lines(" " * (len(block[1]) + 1) + block[2]) if block else []
     return [parse_step(entry, screen["host"]) for entry in entries]
 
 

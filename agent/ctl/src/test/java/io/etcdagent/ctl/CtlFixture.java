@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.core.AgentOptions;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.Script;
@@ -38,6 +39,7 @@ public abstract class CtlFixture {
 
     boolean tty;
     boolean colorEnabled;
+    int columns = Paragraph.UNLIMITED;
 
     /** The response to a prompt, or null if the terminal is not interactive. */
     @Nullable
@@ -81,7 +83,9 @@ public abstract class CtlFixture {
                 input != null,
                 tty,
                 colorEnabled,
-                Optional.empty());
+                Optional.empty(),
+                columns,
+                columns);
     }
 
     /** Returns all commands and subcommands by their full names, such as {@code rollout pause}. */

@@ -2,6 +2,7 @@ package io.etcdagent.ctl;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
@@ -55,7 +56,9 @@ record CtlProgram(Map<String, String> environment) {
                 false,
                 false,
                 false,
-                Optional.empty());
+                Optional.empty(),
+                Paragraph.UNLIMITED,
+                Paragraph.UNLIMITED);
         CompletableFuture<Integer> exit = new CompletableFuture<>();
         Thread thread = new Thread(() -> exit.complete(
                 Main.run(terminal, environment, InstantSource.system(), arguments.toArray(String[]::new))));

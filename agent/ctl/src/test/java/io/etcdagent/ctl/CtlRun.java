@@ -3,6 +3,7 @@ package io.etcdagent.ctl;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.etcdagent.ctl.core.AgentOptions;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.testkit.Await;
 import java.io.BufferedReader;
@@ -50,7 +51,8 @@ final class CtlRun {
                 return input;
             }
         };
-        Terminal terminal = new Terminal(out, err, in, input != null, false, false, Optional.empty());
+        Terminal terminal = new Terminal(
+                out, err, in, input != null, false, false, Optional.empty(), Paragraph.UNLIMITED, Paragraph.UNLIMITED);
         this.exitCode = CompletableFuture.supplyAsync(
                 () -> {
                     int code = Main.run(

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.ctl.core.AgentOptions;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.TestAgent;
@@ -91,7 +92,16 @@ final class FakeSsh {
                 return arguments[1];
             }
         };
-        Terminal terminal = new Terminal(System.out, System.err, in, true, false, false, Optional.empty());
+        Terminal terminal = new Terminal(
+                System.out,
+                System.err,
+                in,
+                true,
+                false,
+                false,
+                Optional.empty(),
+                Paragraph.UNLIMITED,
+                Paragraph.UNLIMITED);
         System.exit(Main.run(terminal, System.getenv(), InstantSource.system(), CtlRun.split(arguments[0])));
     }
 }

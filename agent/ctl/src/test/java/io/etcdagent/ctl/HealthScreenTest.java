@@ -80,7 +80,7 @@ final class HealthScreenTest extends CtlFixture {
                 e2    healthy   voter  -        -
                 e3    degraded  voter  -        -
                 The cluster can tolerate 1 member failure.
-                Warnings (1 more: etcd-agentctl health --detail):
+                Warnings (1 more with --detail):
                   One.
                   Two.
                 Next:
@@ -105,7 +105,7 @@ final class HealthScreenTest extends CtlFixture {
         String out = ctl("health").out();
 
         assertTrue(out.endsWith("""
-                Warnings (more: etcd-agentctl health --detail):
+                Warnings (more with --detail):
                   Little disk space is left on e1 and e2 (7%).
                   No backup.
                 Next: raise its priority: ionice -c2 -n0 -p $(pgrep -x etcd)
@@ -156,14 +156,18 @@ final class HealthScreenTest extends CtlFixture {
                         < 24,
                 out);
         assertTrue(
-                out.lines().allMatch(line -> line.length() <= 80 || line.strip().equals(command)), out);
+                out.lines()
+                        .allMatch(line -> line.length() <= 80
+                                || line.strip().equals(command)
+                                || !line.strip().contains(" ")),
+                out);
         assertTrue(problems == 0 || (out.contains("degraded: <problem>") && out.contains("<quote>")), out);
         assertTrue(steps == 5 || out.contains("\ne3 "), out);
         assertEquals(steps > 5 ? 0 : steps, count(out, command), out);
         assertEquals(steps > 5, out.contains("do not fit"), out);
         long hidden = warnings - count(out, "<warning>");
-        assertTrue(hidden == 0 || out.contains("(" + hidden + " more: "), out);
-        assertTrue(count(out, "<quote>") == problems || out.contains("health --detail"), out);
+        assertTrue(hidden == 0 || out.contains("(" + hidden + " more with "), out);
+        assertTrue(count(out, "<quote>") == problems || out.contains("--detail"), out);
         assertEquals(problems, count(detail, "<quote>"), detail);
         assertEquals(warnings, count(detail, "<warning>"), detail);
         assertEquals(steps, count(detail, command), detail);

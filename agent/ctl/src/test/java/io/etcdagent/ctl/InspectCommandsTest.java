@@ -120,7 +120,7 @@ final class InspectCommandsTest extends CtlFixture {
                 NAME    VERDICT    ROLE    VERSION  DB SIZE
                 etcd-1  degraded   leader  3.4.23   4.0 KiB   (this host)
                 etcd-2  unhealthy  voter   3.4.23   24.4 MiB
-                Warnings (more: etcd-agentctl health --detail):
+                Warnings (more with --detail):
                   Work is pending.
                 Next:
                   To speed up writes:
@@ -283,7 +283,7 @@ final class InspectCommandsTest extends CtlFixture {
 
         CtlResult result = ctl("accept-rollback", "--accept-loss", "etcd-3");
 
-        assertOutContains("Rollout r-1 was aborted.", result);
+        assertOutContains("The rollout was aborted.", result);
         assertEquals(0, assertOutContains("run on etcd-3: etcd-agentctl health", result));
     }
 

@@ -65,7 +65,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("\\b\\d+(\\.\\d+)? (KiB|MiB|GiB|TiB)\\b|(?<=freed )nothing", "<size>");
         addRule("(?m)^ +\\d[\\dms.]*s(?=  )", "  <elapsed>");
         addRule("\\b(\\d+\\.\\ds|\\d+m\\d\\ds|\\d+(\\.\\d+)? (ms|s|min))\\b", "<duration>");
-        addRule("uid=\\d+( \\(\\S+\\))? pid=\\d+", "uid=0 (root) pid=<n>");
+        addRule("(?m)(?<= by )(user \\d+|" + Pattern.quote(System.getProperty("user.name")) + ")(?= on |,|$)", "root");
         addRule("127\\.0\\.0\\.1:\\d{5}", "127.0.0.1:<port>");
         addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at|latest:)|--rev) \\d+", "$1 <n>");
         addRule("([rR]evision\":|-r)\\d+", "$1<n>");

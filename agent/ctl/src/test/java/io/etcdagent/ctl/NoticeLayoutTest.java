@@ -63,7 +63,42 @@ final class NoticeLayoutTest extends CtlFixture {
         NextStep step = NextStep.forCaller("On etcd-3, run", "etcd-agentctl diagnose");
 
         assertEquals(
-                List.of("Next: on etcd-3, run: etcd-agentctl diagnose"),
-                NoticeLayout.formatNextSteps(List.of(step, step)));
+                "Next: on etcd-3, run: etcd-agentctl diagnose\n",
+                Screens.print(NoticeLayout.formatNextSteps(List.of(step, step)), 80));
+    }
+
+    @Test
+    void nextSteps_commandIsLongerThanLine_isNotBroken() {
+        String command = "ionice --reason 'a: b'" + " --option".repeat(9);
+
+        assertEquals(
+                "Next: to do it:\n    " + command + "\n",
+                Screens.print(NoticeLayout.formatNextSteps(List.of(NextStep.forCaller("To do it", command))), 80));
+    }
+
+    @Test
+    void refusal_narrowTerminal_breaksEvidenceInItsColumn() throws IOException {
+        columns = 30;
+        startAgent(FakeAgent.json(operation(
+                OperationKind.STOP,
+                OperationState.REFUSED,
+                Phase.CHECK,
+                "Stop refused. Nothing was stopped.",
+                FAILED_GATE)));
+
+        assertEquals("""
+        Stop refused. Nothing was
+            stopped.
+          others-healthy  etcd-3 is
+                          unreachable.
+        """, ctl("stop").out());
+    }
+
+    @Test
+    void start_refused_beginsWithStateAndCause() throws IOException {
+        startAgent(FakeAgent.json(
+                operation(OperationKind.START, OperationState.REFUSED, Phase.CHECK, "e1 is still down.", FAILED_GATE)));
+
+        assertEquals("e1 is still down: etcd-3 is unreachable.\n", ctl("start").out());
     }
 }

@@ -8,6 +8,7 @@ import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
+import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
@@ -25,6 +26,8 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests behavior that requires a separate process: the environment, the exit status, signals and pipes. */
 @Timeout(600)
@@ -63,33 +66,37 @@ class ProcessTest extends CtlFixture {
         assertEquals(status, process.exitValue());
     }
 
-    @Test
-    void stop_interrupted_continuesAndPrintsCancelCommand() throws Exception {
+    @ParameterizedTest
+    @CsvSource({"QUEUE, true", "STOP, false"})
+    void stop_interrupted_continuesAndOffersCancelOnlyBeforeTheStop(Phase phase, boolean cancelable) throws Exception {
         FakeAgent agent = startAgent(
                 FakeAgent.json(
                         202, ResponseFixtures.operation(OperationKind.STOP, OperationState.RUNNING, Phase.QUEUE, "")),
                 (request, connection) -> {
                     FakeAgent.sendStreamHeaders(connection);
-                    connection.sendChunk(Messages.toJson(ResponseFixtures.event(
-                                    1, OperationKind.STOP, OperationState.RUNNING, Phase.STOP, "stopping etcd"))
+                    connection.sendChunk(Messages.toJson(new OperationEvent(
+                                    1,
+                                    ResponseFixtures.STARTED_AT,
+                                    0,
+                                    ResponseFixtures.operation(
+                                            OperationKind.STOP, OperationState.RUNNING, phase, "busy with etcd"),
+                                    null,
+                                    false))
                             + "\n");
                     connection.awaitClose();
                 });
         Process process = start(Redirect.PIPE, "stop");
         try (BufferedReader out = process.inputReader(StandardCharsets.UTF_8)) {
             String line = out.readLine();
-            while (line != null && !line.contains("Stopping etcd")) {
+            while (line != null && !line.contains("with etcd")) {
                 line = out.readLine();
             }
             assertNotNull(line, "the event was not shown");
             terminate(process);
-            assertExits(143, """
-
-The operation continues in the background.
-Next:
-  To check its progress: etcd-agentctl health
-  To cancel it: etcd-agentctl cancel op-7
-""", process);
+            String steps = cancelable
+                    ? "\n  To check its progress: etcd-agentctl health\n  To cancel it: etcd-agentctl cancel op-7\n"
+                    : " to check its progress: etcd-agentctl health\n";
+            assertExits(143, "\nThe operation continues in the background.\nNext:" + steps, process);
         }
         assertEquals(
                 List.of("POST", "GET"),

@@ -82,7 +82,7 @@ final class RolloutCommandsTest extends CtlFixture {
                         FINISHED));
 
         assertEquals(new CtlResult(0, """
-                Rolling restart r-1
+                Rolling restart
                   > etcd-1 restarting: 9000 entries behind
                   > etcd-1 restarting
                   + etcd-1 restarted (12.0s)
@@ -127,7 +127,7 @@ final class RolloutCommandsTest extends CtlFixture {
     void rollingRestart_replacedByAnotherRollout_fails() throws IOException {
         startAgent(json(202, IN_PROGRESS), lines(rollout("r-2", RolloutState.SUCCEEDED)));
 
-        assertEquals(1, assertErrContains("was replaced by r-2", ctl("rolling-restart", "-y")));
+        assertEquals(1, assertErrContains("etcd-agentctl history r-1", ctl("rolling-restart", "-y")));
     }
 
     @Test
@@ -184,7 +184,7 @@ final class RolloutCommandsTest extends CtlFixture {
                 Failed gates on etcd-2:
                   others-healthy  etcd-3 is unreachable.
                 Next:
-                  To find the cause, run on etcd-2: etcd-agentctl health
+                  To see what to do, run on etcd-2: etcd-agentctl health
                   To plan a rollout for the remaining members: etcd-agentctl rolling-restart --members 2f,3f \
                 --if-required --dry-run
                 """, ctl("rollout").out());
@@ -224,6 +224,35 @@ final class RolloutCommandsTest extends CtlFixture {
                   To see how to start it, run on etcd-1: etcd-agentctl history --last-failed
                   To continue: etcd-agentctl rollout resume
                 """, ctl("rollout"));
+    }
+
+    @Test
+    void status_pausedByFailure_beginsWithStateOfMember() throws IOException {
+        RolloutMemberView failed = new RolloutMemberView(
+                "2f", "etcd-2", FAILED, Phase.VERIFY, "", STARTED_AT, ENDED_AT, List.of(), null, null);
+        startAgent(json(pausedAutomatically(failed, member(3, PENDING, null, "")).toBuilder()
+                .notice(Notice.of("Paused.").withDetail("etcd-2 is down."))
+                .build()));
+
+        String out = ctl("rollout").out();
+
+        assertTrue(
+                out.startsWith(
+                        "etcd-2 is down.\n  Rolling restart was paused automatically: 0 of 2 members restarted.\n"),
+                out);
+    }
+
+    @Test
+    void rollingRestart_longMessageOnTerminal_isBrokenAndRedrawn() throws IOException {
+        tty = true;
+        columns = 50;
+        RolloutView stopping = rollout(
+                "r-1", RolloutState.RUNNING, member(1, RUNNING, Phase.STOP, "stopping etcd, which may take some time"));
+        startAgent(json(202, stopping), lines(stopping, FINISHED));
+
+        String out = ctl("rolling-restart", "-y").out();
+
+        assertTrue(out.contains(" take some time\n\u001b[?7h\u001b[?7l\u001b[4A"), out);
     }
 
     private static RolloutView pausedAutomatically(RolloutMemberView... members) {

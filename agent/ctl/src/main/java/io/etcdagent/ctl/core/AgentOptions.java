@@ -172,7 +172,7 @@ public final class AgentOptions {
      * host.
      */
     public void requireExplicitHosts() throws CommandException {
-        if (host == null && socket == null && variable(HOST_VARIABLE).isPresent()) {
+        if (usesHostVariable()) {
             throw new CommandException(
                     ExitCode.USAGE,
                     Notice.of(HOST_VARIABLE
@@ -195,5 +195,10 @@ public final class AgentOptions {
         } catch (IOException | UnsupportedOperationException ignored) {
             // The key was just read successfully, so the file system probably does not support POSIX permissions.
         }
+    }
+
+    /** Returns whether only the variable names the hosts. It then also applies to the next command. */
+    boolean usesHostVariable() {
+        return host == null && socket == null && variable(HOST_VARIABLE).isPresent();
     }
 }

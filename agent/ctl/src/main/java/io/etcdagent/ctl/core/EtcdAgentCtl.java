@@ -131,7 +131,7 @@ public final class EtcdAgentCtl {
         }
     }
 
-    /** Returns the width at which text is broken into lines. */
+    /** Returns the width of the screens that are laid out even for a pipe, such as that of {@code health}. */
     public int columns() {
         return columns;
     }
@@ -214,7 +214,11 @@ public final class EtcdAgentCtl {
     }
 
     public RemoteSteps steps(AgentHost origin) {
-        return new RemoteSteps(origin, Objects.requireNonNull(hosts), agentOptions.tlsOptions());
+        return new RemoteSteps(
+                origin,
+                Objects.requireNonNull(hosts),
+                agentOptions.tlsOptions(),
+                hasList() && agentOptions.usesHostVariable());
     }
 
     /** Returns a copy of the current command line. */

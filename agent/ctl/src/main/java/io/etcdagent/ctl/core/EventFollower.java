@@ -18,6 +18,7 @@ import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -65,12 +66,12 @@ public final class EventFollower<T extends Record> {
      * @throws CommandException if the agent stays unreachable, or no longer has a record of the operation
      * @throws AgentException if the agent rejects the request
      */
-    public T follow(Terminal terminal, Notice interruptNotice, Consumer<T> listener)
+    public T follow(Terminal terminal, Supplier<Notice> interruptNotice, Consumer<T> listener)
             throws AgentException, CommandException, InterruptedException {
         // Start a new line after the ^C that the terminal has echoed.
         InterruptHook interruptHook = new InterruptHook(() -> {
             terminal.printError("");
-            NoticeLayout.format(steps.apply(interruptNotice), Color.PLAIN).forEach(terminal::printError);
+            NoticeLayout.format(steps.apply(interruptNotice.get()), Color.PLAIN).forEach(terminal::printError);
         });
         try {
             return follow(listener);

@@ -70,7 +70,7 @@ public final class JsonOutput {
             Record document = result != null && problem == null
                     ? result
                     : new Outcome(null, problem, notice, result, hosts.isEmpty() ? null : List.copyOf(hosts.values()));
-            terminal.print(Messages.toPrettyJson(document).lines().toList());
+            terminal.printData(Messages.toPrettyJson(document).lines().toList());
         } else if (problem != null) {
             printLineNow(InspectLine.of(problem));
         }

@@ -8,9 +8,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -19,7 +17,7 @@ import java.util.stream.Stream;
  *
  * <pre>
  * Restart refused. Nothing was stopped.
- *   others-healthy  e3 (dcde0b7d26026c29) is unreachable: connection refused.
+ *   others-healthy  e3 is unreachable: connection refused.
  * Next: on e3, run: etcd-agentctl health
  * </pre>
  *
@@ -39,6 +37,19 @@ public final class NoticeLayout {
     /** Formats a notice with the failed and overridden gates as its causes. */
     public static List<String> format(Notice notice, Color color, List<GateView> gates) {
         return format(notice, color, formatFailedGates(gates), gates);
+    }
+
+    /** Formats a notice whose summary goes on with its cause, if a single gate has failed. */
+    static List<String> formatWithCause(Notice notice, Color color, List<GateView> gates) {
+        List<GateView> causes = GateView.rootCauses(gates);
+        if (causes.size() != 1) {
+            return format(notice, color, gates);
+        }
+        String summary =
+                notice.summary().replaceFirst("\\.$", ": ") + causes.get(0).evidence();
+        Notice joined = new Notice(summary, notice.details(), notice.next())
+                .withDetails(Stream.ofNullable(causes.get(0).remedy()).toList());
+        return format(joined, color, List.of(), gates);
     }
 
     /** Formats a notice with both passed and failed gates. */
@@ -83,7 +94,7 @@ public final class NoticeLayout {
                 table.addRow("", "Members whose data is given up: " + String.join(", ", gate.loss()));
             }
         }
-        return indent(table.lines());
+        return indent(table.linesWithProse());
     }
 
     /**
@@ -125,37 +136,26 @@ public final class NoticeLayout {
 
     /** Formats the commands to run next, without duplicates. */
     public static List<String> formatNextSteps(List<NextStep> steps) {
-        return formatNextSteps(steps, Integer.MAX_VALUE);
-    }
-
-    /** Formats the steps and breaks long lines. A command is never broken, so that it can be pasted. */
-    public static List<String> formatNextSteps(List<NextStep> steps, int columns) {
-        Map<String, NextStep> distinct = new LinkedHashMap<>();
-        steps.forEach(step -> distinct.putIfAbsent(step.text(), step));
-        List<String> lines = new ArrayList<>(distinct.size() > 1 ? List.of("Next:") : List.of());
-        distinct.forEach((text, step) -> lines.addAll(
-                distinct.size() > 1
-                        ? formatStep(step, columns)
-                        : wrap("Next: ", decapitalize(text), step, INDENT.repeat(4), columns)));
-        return lines;
-    }
-
-    /** Formats one step of a list. */
-    public static List<String> formatStep(NextStep step, int columns) {
-        return wrap(INDENT, step.text(), step, INDENT.repeat(3), columns);
-    }
-
-    /** Breaks a line that ends with the step's command, if it has one, anywhere before that command. */
-    private static List<String> wrap(String label, String text, NextStep step, String indent, int columns) {
-        String line = label + text;
-        String command = step.command();
-        if (command == null || Paragraph.fits(line, columns)) {
-            return Paragraph.wrapMessage(label, text, indent, columns);
+        List<String> texts =
+                steps.stream().map(NoticeLayout::describe).distinct().toList();
+        if (texts.size() <= 1) {
+            return texts.stream().map(text -> "Next: " + decapitalize(text)).toList();
         }
-        List<String> lines = new ArrayList<>(
-                Paragraph.wrap(line.substring(0, line.length() - command.length() - 1), indent, columns));
-        lines.add(indent + command);
-        return lines;
+        return Stream.concat(Stream.of("Next:"), indent(texts).stream()).toList();
+    }
+
+    /** Formats steps as the items of a list. */
+    public static List<String> formatSteps(List<NextStep> steps) {
+        return indent(steps.stream().map(NoticeLayout::describe).toList());
+    }
+
+    /** Returns the text of a step, which ends with its command if it has one. */
+    private static String describe(NextStep step) {
+        String text = step.text();
+        String command = step.command();
+        return command == null
+                ? text
+                : text.substring(0, text.length() - command.length()) + Paragraph.keepTogether(command);
     }
 
     public static List<String> indent(List<String> lines) {

@@ -35,6 +35,10 @@ public final class OperationRunner {
     /** How long to wait for a restarting agent. It equals the start timeout of etcd-agent.service. */
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
 
+    /** The phases before the point of no return. */
+    private static final Set<Phase> CANCELABLE_PHASES =
+            EnumSet.of(Phase.QUEUE, Phase.CHECK, Phase.MOVE_LEADER, Phase.RECORD, Phase.RESCUE_TIMER);
+
     private final EtcdAgentCtl ctl;
     private final AgentHost host;
     private final Terminal terminal;
@@ -132,11 +136,12 @@ public final class OperationRunner {
     /** Runs an operation and returns its final state. */
     private OperationView runToCompletion(OperationRequest request, boolean prompting)
             throws AgentException, CommandException, InterruptedException {
-        OperationView operation = submit(request);
+        OperationView accepted = submit(request);
+        OperationView operation = accepted;
         if (operation.state() == OperationState.RUNNING) {
             try (ProgressPrinter printer = new ProgressPrinter(ctl, request.dryRun() ? Level.PLAN : Level.MAIN_STEPS)) {
                 operation = newFollower(operation, printer::printStatus, EventFollower.RECONNECT_TIMEOUT)
-                        .follow(terminal, interruptNotice(operation), printer)
+                        .follow(terminal, () -> interruptNotice(printer.latest().orElse(accepted)), printer)
                         .operation();
             }
         }
@@ -166,10 +171,13 @@ public final class OperationRunner {
             gates = gates.stream().map(gate -> gate.withNext(List.of())).toList();
         }
         Color color = color(operation.state());
-        terminal.print(
-                dryRun
-                        ? NoticeLayout.formatWithAllGates(notice, color, NoticeLayout.selectNotable(gates))
-                        : NoticeLayout.format(notice, color, gates));
+        if (dryRun) {
+            terminal.print(NoticeLayout.formatWithAllGates(notice, color, NoticeLayout.selectNotable(gates)));
+        } else if (operation.kind() == OperationKind.START && operation.state() == OperationState.REFUSED) {
+            terminal.print(NoticeLayout.formatWithCause(notice, color, gates));
+        } else {
+            terminal.print(NoticeLayout.format(notice, color, gates));
+        }
     }
 
     /** Returns the summary of the dry run before a prompt. It does not say "dry run", because none was asked for. */
@@ -318,9 +326,9 @@ public final class OperationRunner {
         Notice notice = Notice.of("The operation continues in the background.")
                 .withNext(NextStep.here("To check its progress", Show.PROGRESS));
         // A start cannot be canceled, because its member is already down.
-        return operation.kind() == OperationKind.START
-                ? notice
-                : notice.withNext(NextStep.here("To cancel it", Call.of(Call.Kind.CANCEL, operation.id())));
+        return operation.kind() != OperationKind.START && CANCELABLE_PHASES.contains(operation.phase())
+                ? notice.withNext(NextStep.here("To cancel it", Call.of(Call.Kind.CANCEL, operation.id())))
+                : notice;
     }
 
     /** Formats the result of an operation. */

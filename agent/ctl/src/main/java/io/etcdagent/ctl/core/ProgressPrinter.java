@@ -40,7 +40,7 @@ final class ProgressPrinter implements Consumer<OperationEvent>, AutoCloseable {
     private final Level level;
     private final ProgressLine current;
     private final Set<String> awaitedGates = new HashSet<>();
-    private @Nullable OperationEvent previous;
+    private volatile @Nullable OperationEvent previous;
     private long lastLineMillis;
 
     ProgressPrinter(EtcdAgentCtl ctl, Level level) {
@@ -54,17 +54,24 @@ final class ProgressPrinter implements Consumer<OperationEvent>, AutoCloseable {
         if (previous != null && previous.sequence() >= event.sequence()) {
             return;
         }
-        if (event.operation().state() == OperationState.RUNNING) {
-            show(event);
-        }
+        boolean entersPhase = previous == null
+                || previous.operation().phase() != event.operation().phase();
         previous = event;
+        if (event.operation().state() == OperationState.RUNNING) {
+            show(event, entersPhase);
+        }
     }
 
-    private void show(OperationEvent event) {
+    /** Returns the latest state of the operation. Any thread may call this. */
+    Optional<OperationView> latest() {
+        return Optional.ofNullable(previous).map(OperationEvent::operation);
+    }
+
+    private void show(OperationEvent event, boolean entersPhase) {
         OperationView operation = event.operation();
         String output = event.output();
         String text = BriefProgress.describe(operation.phase(), operation.message(), operation.gates());
-        boolean entersPhase = previous == null || previous.operation().phase() != operation.phase();
+
         if (level == Level.EVERYTHING) {
             String elapsed = "%7s".formatted(Durations.formatCompact(Duration.ofMillis(event.elapsedMillis())));
             String phase = "%-12s".formatted(operation.phase().wireName());
@@ -79,7 +86,7 @@ final class ProgressPrinter implements Consumer<OperationEvent>, AutoCloseable {
         } else if (level != Level.NOTHING && (!event.minor() || explainsDelay(event))) {
             print(event, "  " + text);
         } else {
-            current.show("  " + text.substring(0, Math.min(text.length(), ctl.columns() - 3)));
+            current.show("  " + text);
         }
     }
 

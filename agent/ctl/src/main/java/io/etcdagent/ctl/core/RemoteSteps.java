@@ -24,8 +24,9 @@ import java.util.stream.Stream;
  *
  * @param origin the host whose agent has suggested the steps
  * @param options the other options that a connection needs, each with a leading space
+ * @param listInVariable whether a command for all hosts needs no {@code --host}
  */
-public record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String options) {
+public record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String options, boolean listInVariable) {
 
     public Notice apply(Notice notice) {
         return new Notice(notice.summary(), notice.details(), apply(notice.next()));
@@ -82,8 +83,10 @@ public record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String option
     /** Returns the command line that runs a subcommand on the given hosts. */
     public String command(List<AgentHost> selected, String arguments) {
         String addresses = AgentHost.joinAddresses(selected);
-        return Action.Ctl.PROGRAM + (addresses.isEmpty() ? "" : " --host " + ShellWords.quote(addresses) + options)
-                + " " + arguments;
+        // With a command after --, restart does not rely on the variable.
+        boolean implied = listInVariable && selected.equals(hosts) && !arguments.contains(" -- ");
+        String hostOption = implied ? "" : " --host " + ShellWords.quote(addresses);
+        return Action.Ctl.PROGRAM + (addresses.isEmpty() ? "" : hostOption + options) + " " + arguments;
     }
 
     private boolean takesList(Place place) {

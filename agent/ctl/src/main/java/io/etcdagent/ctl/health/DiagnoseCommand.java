@@ -41,39 +41,36 @@ public final class DiagnoseCommand implements HostCommand {
     private static List<String> format(DiagnosisReport report, boolean found, EtcdAgentCtl ctl, RemoteSteps steps) {
         List<String> lines = new ArrayList<>();
         if (!found) {
-            lines.addAll(Paragraph.wrapMessage(
-                    Color.GREEN.apply("No problems found. "), report.summary(), "    ", ctl.columns()));
+            lines.add(Color.GREEN.apply("No problems found. ") + report.summary());
         }
         for (Reason reason : report.reasons()) {
             String other = reason.is(Reason.Impact.WARNING) ? "WARNING" : "ALSO";
             String label = lines.isEmpty() && !reason.is(Reason.Impact.WARNING)
                     ? Color.RED.apply("PROBLEM")
                     : Color.YELLOW.apply(other);
-            lines.addAll(
-                    Paragraph.wrapMessage(label + ' ' + reason.id() + ": ", reason.message(), "    ", ctl.columns()));
-            addLabeled("  Log:      ", Stream.ofNullable(reason.logLine()).toList(), ctl, lines);
-            addLabeled("  Details:  ", reason.details(), ctl, lines);
-            addLabeled("  Caution:  ", Stream.ofNullable(reason.caution()).toList(), ctl, lines);
-            steps.apply(reason.next().stream()
-                            .filter(step -> !report.next().contains(step))
-                            .toList())
-                    .forEach(step -> lines.addAll(NoticeLayout.formatStep(step, ctl.columns())));
+            lines.add(label + ' ' + reason.id() + ": " + reason.message());
+            addLabeled("  Log:      ", Stream.ofNullable(reason.logLine()).toList(), lines);
+            addLabeled("  Details:  ", reason.details(), lines);
+            addLabeled("  Caution:  ", Stream.ofNullable(reason.caution()).toList(), lines);
+            lines.addAll(NoticeLayout.formatSteps(steps.apply(reason.next().stream()
+                    .filter(step -> !report.next().contains(step))
+                    .toList())));
         }
-        addLabeled("Not checked: ", report.skippedChecks(), ctl, lines);
+        addLabeled("Not checked: ", report.skippedChecks(), lines);
         if (!report.healthy() && report.reasons().stream().allMatch(reason -> reason.caution() == null)) {
             lines.add("No known cause was found. "
                     + (report.logTail().isEmpty() ? "The etcd log is empty." : "Last lines of the etcd log:"));
             lines.addAll(NoticeLayout.indent(report.logTail()));
         }
-        lines.addAll(NoticeLayout.formatNextSteps(steps.apply(report.next()), ctl.columns()));
-        return lines;
+        lines.addAll(NoticeLayout.formatNextSteps(steps.apply(report.next())));
+        return Paragraph.wrap(lines, ctl.columns());
     }
 
     /** Adds the label before the first value, and aligns the remaining lines below that value. */
-    private static void addLabeled(String label, List<String> values, EtcdAgentCtl ctl, List<String> lines) {
+    private static void addLabeled(String label, List<String> values, List<String> lines) {
         String indent = " ".repeat(label.length());
         for (int i = 0; i < values.size(); i++) {
-            lines.addAll(Paragraph.wrapMessage(i == 0 ? label : indent, values.get(i), indent, ctl.columns()));
+            lines.add((i == 0 ? label : indent) + values.get(i));
         }
     }
 }

@@ -12,6 +12,7 @@ import io.etcdagent.ctl.core.Ways;
 import io.etcdagent.ctl.multihost.HealthSummary;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.Durations;
@@ -82,13 +83,14 @@ public final class HealthCommands {
                 return;
             }
             if (ctl.format == EtcdAgentCtl.OutputFormat.CLASSIC) {
-                ctl.terminal().print(formatClassic(report));
+                ctl.terminal().printData(formatClassic(report));
                 return;
             }
             RemoteSteps steps = ctl.steps(hosts.get(0));
             HealthScreen screen = new HealthScreen(report, steps.command(hosts, "history"), ctl.columns());
-            List<String> footer =
-                    otherWays == null ? List.of() : List.of("Other ways: " + steps.command(hosts, otherWays));
+            List<String> footer = otherWays == null
+                    ? List.of()
+                    : List.of("Other ways: " + Paragraph.keepTogether(steps.command(hosts, otherWays)));
             ctl.terminal()
                     .print(
                             detail

@@ -64,7 +64,7 @@ final class HealthScreen {
 
     HealthScreen(HealthReport report, String historyCommand, int columns) {
         LastIncident last = report.lastIncident();
-        this.lastIncident = last == null ? List.of() : Timeline.formatLast(last, historyCommand, columns);
+        this.lastIncident = last == null ? List.of() : List.of(Timeline.formatLast(last, historyCommand, columns));
         this.report = report;
         this.columns = columns;
         this.problems = reasons(Impact.PROBLEM).toList();
@@ -79,8 +79,8 @@ final class HealthScreen {
      * @param merged whether the report combines several hosts. Their causes and plans are shown at any length
      */
     List<String> formatSummary(String detailCommand, List<String> otherWays, boolean merged) {
-        int reserved = Paragraph.countRows(formatWarningsHeading(99, detailCommand), columns)
-                + Paragraph.countRows(otherWays, columns);
+        int reserved =
+                Paragraph.countRows(formatWarningsHeading(99), columns) + Paragraph.countRows(otherWays, columns);
         RowBudget budget = new RowBudget(merged && !problems.isEmpty() ? Integer.MAX_VALUE : ROWS - reserved, columns);
         List<Section> causes =
                 formatCauses(problems).stream().map(budget::section).toList();
@@ -108,10 +108,10 @@ final class HealthScreen {
                 Stream.concat(causes.stream(), Stream.of(table, state)).toList();
         List<String> lines = new ArrayList<>();
         body.forEach(section -> lines.addAll(section.visibleLines()));
-        List<String> warnings = showWarnings(budget, detailCommand);
+        List<String> warnings = showWarnings(budget);
         lines.addAll(
                 warnings.isEmpty() && !body.stream().allMatch(Section::isComplete)
-                        ? List.of("More: " + detailCommand)
+                        ? List.of("More: " + Paragraph.keepTogether(detailCommand))
                         : warnings);
         lines.addAll(plan.visibleLines());
         lines.addAll(otherWays);
@@ -126,7 +126,7 @@ final class HealthScreen {
     }
 
     /** Shows as many warnings as fit. The first may take more rows, because the next step is about it. */
-    private List<String> showWarnings(RowBudget budget, String detailCommand) {
+    private List<String> showWarnings(RowBudget budget) {
         Collection<List<Reason>> groups = reasons(Impact.WARNING)
                 .collect(Collectors.groupingBy(
                         reason -> Objects.requireNonNullElse(reason.summary(), reason.message()),
@@ -137,12 +137,14 @@ final class HealthScreen {
         int shown = 0;
         for (List<Reason> group : groups) {
             boolean leads = shown == 0 && problems.isEmpty();
-            List<String> text = new ArrayList<>(wrap("  ", describe(group)));
+            List<String> text = new ArrayList<>(List.of("  " + describe(group)));
             text.addAll(leads ? formatLogLine(group.get(0)) : List.of());
             String caution = group.get(0).caution();
             // A healthy cluster invites the restart that would end it.
             text.addAll(
-                    caution != null && group.get(0).is(DiagnosisId.PREFLIGHT) ? wrap("      ", caution) : List.of());
+                    caution != null && group.get(0).is(DiagnosisId.PREFLIGHT)
+                            ? List.of("      " + caution)
+                            : List.of());
             Section section = budget.section(text);
             section.showMore(shown == 0 ? LEADING_PARAGRAPHS * MIN_PARAGRAPH_ROWS : MIN_PARAGRAPH_ROWS);
             lines.addAll(section.visibleLines());
@@ -151,13 +153,13 @@ final class HealthScreen {
                 break;
             }
         }
-        lines.addAll(0, groups.isEmpty() ? List.of() : formatWarningsHeading(groups.size() - shown, detailCommand));
+        lines.addAll(0, groups.isEmpty() ? List.of() : formatWarningsHeading(groups.size() - shown));
         return lines;
     }
 
-    private static List<String> formatWarningsHeading(int hidden, String detailCommand) {
-        return List.of(Color.YELLOW.apply("Warnings") + " (" + (hidden == 0 ? "" : hidden + " ") + "more: "
-                + detailCommand + "):");
+    private static List<String> formatWarningsHeading(int hidden) {
+        return List.of(
+                Color.YELLOW.apply("Warnings") + " (" + (hidden == 0 ? "" : hidden + " ") + "more with --detail):");
     }
 
     /** Describes the same warning of several hosts in one sentence. */
@@ -184,14 +186,12 @@ final class HealthScreen {
             return List.of();
         }
         if (rollout != null && rollout.state() == RolloutState.RUNNING) {
-            return wrap("In progress: ", rollout.describeProgress() + ".");
+            return List.of("In progress: " + rollout.describeProgress() + ".");
         }
         return operation == null
                 ? List.of()
-                : wrap(
-                        "In progress: ",
-                        operation.kind().wireName() + " on " + operation.memberName()
-                                + prefixed(": ", operation.message()));
+                : List.of("In progress: " + operation.kind().wireName() + " on " + operation.memberName()
+                        + prefixed(": ", operation.message()));
     }
 
     /** Returns everything, including consequences, Raft positions, endpoints and the checks that pass. */
@@ -210,7 +210,7 @@ final class HealthScreen {
         }
         lines.addAll(formatTolerance());
         lines.addAll(lastIncident);
-        lines.addAll(wrap("", formatUnit(report.node().unit())));
+        lines.add(formatUnit(report.node().unit()));
         lines.add("Agent version " + report.node().agentVersion()
                 + prefixed(", cluster ", report.cluster().id()));
         lines.add("");
@@ -221,23 +221,22 @@ final class HealthScreen {
         List<Reason> warnings = reasons(Impact.WARNING).toList();
         lines.addAll(warnings.isEmpty() ? List.of() : List.of(Color.YELLOW.apply("Warnings") + ":"));
         for (Reason warning : warnings) {
-            lines.addAll(wrap("  ", warning.message()));
+            lines.add("  " + warning.message());
             lines.addAll(formatLogLine(warning));
-            warning.next()
-                    .forEach(step -> lines.addAll(NoticeLayout.indent(NoticeLayout.formatStep(step, columns - 2))));
+            lines.addAll(NoticeLayout.indent(NoticeLayout.formatSteps(warning.next())));
         }
-        lines.addAll(NoticeLayout.formatNextSteps(report.next(), columns));
-        return lines;
+        lines.addAll(NoticeLayout.formatNextSteps(report.next()));
+        return Paragraph.wrap(lines, columns);
     }
 
     /**
      * Shows all steps, or only where to read them. A part of a procedure could lack the condition that makes it safe.
      */
     private Section showPlan(RowBudget budget, List<NextStep> steps, String detailCommand) {
-        Section plan = budget.section(NoticeLayout.formatNextSteps(steps, columns));
+        Section plan = budget.section(NoticeLayout.formatNextSteps(steps));
         if (!plan.showWhole()) {
             NextStep read = NextStep.forCaller("The steps do not fit this screen. To read them", detailCommand);
-            plan = budget.section(NoticeLayout.formatNextSteps(List.of(read), columns));
+            plan = budget.section(NoticeLayout.formatNextSteps(List.of(read)));
             plan.showWhole();
         }
         return plan;
@@ -245,10 +244,6 @@ final class HealthScreen {
 
     private Stream<Reason> reasons(Impact impact) {
         return report.reasons().stream().filter(reason -> reason.impact() == impact);
-    }
-
-    private List<String> wrap(String label, String message) {
-        return Paragraph.wrapMessage(label, message, label.startsWith(" ") ? "      " : "    ", columns);
     }
 
     private boolean isAboutNode() {
@@ -265,19 +260,19 @@ final class HealthScreen {
                 : "Cluster is " + format(report.cluster().verdict());
         List<List<String>> paragraphs = new ArrayList<>();
         for (Reason cause : causes) {
-            paragraphs.add(wrap(paragraphs.isEmpty() ? verdict + ": " : "  ", cause.message()));
+            paragraphs.add(List.of((paragraphs.isEmpty() ? verdict + ": " : "  ") + cause.message()));
             if (cause.logLine() != null) {
                 paragraphs.add(formatLogLine(cause));
             }
             if (cause.is(DiagnosisId.UNIQUE_WRITES)) {
-                paragraphs.add(formatSteps(cause.next()));
+                paragraphs.add(NoticeLayout.formatSteps(cause.next()));
             }
         }
-        return causes.isEmpty() ? List.of(wrap("", verdict)) : paragraphs;
+        return causes.isEmpty() ? List.of(List.of(verdict)) : paragraphs;
     }
 
     private List<String> formatLogLine(Reason reason) {
-        return reason.logLine() == null ? List.of() : Paragraph.wrap("  Log: " + reason.logLine(), "      ", columns);
+        return reason.logLine() == null ? List.of() : List.of("  Log: " + reason.logLine());
     }
 
     private static String format(Verdict verdict) {
@@ -301,12 +296,14 @@ final class HealthScreen {
         DisruptionView disruption = report.disruption();
         if (disruption != null) {
             lines.addAll(LockCommands.formatDisruption(disruption));
+            lines.add("  Operation " + disruption.operation() + ", fencing token "
+                    + Long.toUnsignedString(disruption.token()));
         }
         RolloutView rollout = report.rollout();
         if (rollout != null) {
             lines.addAll(RolloutFormatter.formatSummary(rollout));
         }
-        return lines.stream().flatMap(line -> wrap("", line).stream()).toList();
+        return lines;
     }
 
     /** Formats the failure tolerance, without the number of healthy voters if the table would contradict it. */
@@ -320,7 +317,7 @@ final class HealthScreen {
                 .count();
         boolean contradicts = shownAsHealthy < tolerance.healthyVoters()
                 || report.members().stream().anyMatch(this::isImpaired);
-        return wrap("", contradicts ? tolerance.summarize() + "." : tolerance.describe());
+        return List.of(contradicts ? tolerance.summarize() + "." : tolerance.describe());
     }
 
     private List<String> formatShortTable() {
@@ -354,18 +351,12 @@ final class HealthScreen {
     private List<String> formatCheck(CheckView check) {
         String label =
                 color(check.state()).apply("%-10s".formatted(check.state().wireName())) + Color.BOLD.apply(check.id());
-        List<String> lines = new ArrayList<>(wrap(label + ": ", check.message()));
-        lines.addAll(check.state() == CheckState.WARNING ? List.of() : formatSteps(check.next()));
+        List<String> lines = new ArrayList<>(List.of(label + ": " + check.message()));
+        lines.addAll(check.state() == CheckState.WARNING ? List.of() : NoticeLayout.formatSteps(check.next()));
         Double threshold = check.threshold();
         String prefix = threshold == null ? "" : "Threshold: " + formatValue(threshold, check.unit()) + ". ";
-        wrap("  ", prefix + check.rationale()).forEach(line -> lines.add(Color.FAINT.apply(line)));
+        lines.add("  " + Color.FAINT.apply(prefix + check.rationale()));
         return lines;
-    }
-
-    private List<String> formatSteps(List<NextStep> steps) {
-        return steps.stream()
-                .flatMap(step -> NoticeLayout.formatStep(step, columns).stream())
-                .toList();
     }
 
     private static String formatUnit(UnitView unit) {

@@ -21,7 +21,7 @@ final class RowBudget {
 
     /** Returns a section that is hidden until it is given rows. */
     Section section(List<String> lines) {
-        return new Section(lines);
+        return new Section(Paragraph.wrap(lines, columns));
     }
 
     /** Consecutive lines, of which the first few or all are shown. */
@@ -67,7 +67,7 @@ final class RowBudget {
         List<String> visibleLines() {
             List<String> visible = new ArrayList<>(lines.subList(0, shown));
             if (!isHidden() && !isComplete()) {
-                List<String> last = Paragraph.wrap(visible.get(shown - 1), "", columns - ELLIPSIS.length());
+                List<String> last = Paragraph.wrap(visible.get(shown - 1), columns - ELLIPSIS.length());
                 visible.set(shown - 1, last.get(0) + ELLIPSIS);
             }
             return visible;

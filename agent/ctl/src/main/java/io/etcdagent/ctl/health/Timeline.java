@@ -85,6 +85,16 @@ final class Timeline {
     /** An incident according to one host. */
     private record Report(Source source, Incident incident, Instant start, Instant end) {
 
+        /** Returns whether this is a degradation that only repeats the cause of a member's outage at that time. */
+        private boolean retells(Report outage) {
+            return incident.kind() == IncidentKind.DEGRADED
+                    && outage.incident.kind() == IncidentKind.MEMBER_DOWN
+                    && incident.members().equals(outage.incident.members())
+                    && Objects.equals(incident.diagnosis(), outage.incident.diagnosis())
+                    && start.isAfter(outage.start.minus(MAX_DETECTION_DELAY))
+                    && end.isBefore(outage.end.plus(MAX_DETECTION_DELAY));
+        }
+
         private boolean isRepeatedBy(Report later) {
             if (incident.kind() != later.incident.kind()) {
                 return false;
@@ -126,19 +136,21 @@ final class Timeline {
     static List<String> format(Collection<Source> sources, int columns) {
         List<Row> rows = new ArrayList<>();
         requests(sources).forEach(request -> rows.add(toRow(request, now(sources))));
-        groupIncidents(sources).forEach(reports -> rows.add(toRow(reports, sources.size() > 1)));
+        List<List<Report>> incidents = groupIncidents(sources);
+        for (List<Report> reports : incidents) {
+            if (incidents.stream().flatMap(List::stream).noneMatch(reports.get(0)::retells)) {
+                rows.add(toRow(reports, sources.size() > 1));
+            }
+        }
         return rows.isEmpty() ? List.of("No requests or incidents are recorded.") : layOut(rows, columns);
     }
 
     /** Formats one request: what it was, who has asked for it, and its parts. */
     static List<String> formatParts(HistoryEntry request, Instant now, int columns) {
         Row whole = toRow(request, now);
-        List<String> lines =
-                new ArrayList<>(Paragraph.wrap(whole.event() + Text.prefixed(" ", whole.remark()), "    ", columns));
-        lines.addAll(Paragraph.wrap(
-                "Requested by " + request.requestedBy() + (request.kind().isRollout() ? " (unverified)" : ""),
-                "    ",
-                columns));
+        List<String> lines = new ArrayList<>();
+        lines.add(whole.event() + Text.prefixed(" ", whole.remark()));
+        lines.add("Requested by " + request.requestedBy() + (request.kind().isRollout() ? " (unverified)" : ""));
         lines.addAll(layOut(
                 request.parts().stream().map(part -> toRow(request, part, now)).toList(), columns));
         return lines;
@@ -153,19 +165,17 @@ final class Timeline {
                 lines.add(Color.BOLD.apply(day + " (UTC)"));
             }
             String line = COLUMNS.formatted(TIME.format(row.start()), row.duration(), row.id()) + row.event();
-            // A very narrow terminal breaks the lines itself.
-            int width = Math.max(columns, 2 * INDENT.length());
-            if (row.remark().isEmpty() || Paragraph.fits(line + " " + row.remark(), width)) {
-                lines.addAll(Paragraph.wrap(line + Text.prefixed(" ", row.remark()), INDENT, width));
+            if (row.remark().isEmpty() || Paragraph.fits(line + " " + row.remark(), columns)) {
+                lines.add(line + Text.prefixed(" ", row.remark()));
             } else {
-                lines.addAll(Paragraph.wrap(line, INDENT, width));
-                lines.addAll(Paragraph.wrap(INDENT + row.remark(), INDENT, width));
+                lines.add(line);
+                lines.add(INDENT + row.remark());
             }
             if (!row.cause().isEmpty()) {
-                lines.addAll(Paragraph.wrap(CAUSE_INDENT + row.cause(), CAUSE_INDENT, width));
+                lines.add(CAUSE_INDENT + row.cause());
             }
         }
-        return lines;
+        return Paragraph.wrap(lines, columns);
     }
 
     /** Groups the reports of each incident. The closest are joined first, because some hosts may have missed one of two. */
@@ -298,12 +308,13 @@ final class Timeline {
     }
 
     /** Returns the line for {@code health}. It leaves out the member's name if only that keeps it from fitting. */
-    static List<String> formatLast(LastIncident incident, String command, int columns) {
-        String end = ", " + Durations.format(Duration.ofSeconds(incident.ageMillis() / 1000)) + " ago. See: " + command;
+    static String formatLast(LastIncident incident, String command, int columns) {
+        String end = ", " + Durations.format(Duration.ofSeconds(incident.ageMillis() / 1000)) + " ago. See: "
+                + Paragraph.keepTogether(command);
         String named = summarize(incident, String.join(", ", incident.members())) + end;
         String unnamed = summarize(incident, "member") + end;
         boolean shorten = !Paragraph.fits(named, columns) && Paragraph.fits(unnamed, columns);
-        return Paragraph.wrapMessage("", shorten ? unnamed : named, "    ", columns);
+        return shorten ? unnamed : named;
     }
 
     private static String summarize(LastIncident incident, String member) {

@@ -75,9 +75,11 @@ final class PrefixPrinter {
         List<String> summary = formatSummary(usage);
         List<String> limitation = usage.limitation() == null
                 ? List.of()
-                : Paragraph.wrap("Old revisions were not measured: " + usage.limitation() + ".", "    ", ctl.columns());
-        List<String> steps = NoticeLayout.formatNextSteps(
-                source.isFile() ? usage.next() : ctl.steps().apply(usage.next()), ctl.columns());
+                : Paragraph.wrap("Old revisions were not measured: " + usage.limitation() + ".", ctl.columns());
+        List<String> steps = Paragraph.wrap(
+                NoticeLayout.formatNextSteps(
+                        source.isFile() ? usage.next() : ctl.steps().apply(usage.next())),
+                ctl.columns());
         int freeRows = SCREEN_ROWS - summary.size() - limitation.size() - Paragraph.countRows(steps, ctl.columns());
         while (fitsScreen
                 && prefixes.size() > MIN_PREFIXES
@@ -89,7 +91,7 @@ final class PrefixPrinter {
         if (prefixes.isEmpty()) {
             source.reportNoKeys(ctl, prefix);
         } else {
-            ctl.terminal().print(formatTable());
+            ctl.terminal().printData(formatTable());
             source.mentionV2Keys(ctl);
         }
         limitation.forEach(ctl.terminal()::printError);

@@ -68,7 +68,7 @@ final class ValuePrinter {
             return ExitCode.FAILED;
         }
         if (decodeStep != null) {
-            terminal.print(NoticeLayout.formatNextSteps(List.of(decodeStep), ctl.columns()));
+            terminal.print(NoticeLayout.formatNextSteps(List.of(decodeStep)));
         }
         return exitCode;
     }

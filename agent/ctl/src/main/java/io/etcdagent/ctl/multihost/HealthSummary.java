@@ -195,13 +195,25 @@ public final class HealthSummary {
                         && task.hosts().stream()
                                 .allMatch(other -> reports.containsKey(other)
                                         && !ownReasons(reports.get(other)).isEmpty());
-                if (!hearsay && !guess && !(known && (answered || repeated))) {
+                if (!hearsay && !guess && !(known && (answered || repeated || isPlannedThere(step, task)))) {
                     steps.addAll(remote.apply(List.of(nameHost(step, host))));
                 }
             }
         }
         steps.sort(Comparator.comparing(step -> step.condition() == Condition.QUORUM_LOST));
         return steps;
+    }
+
+    /** Returns whether the step is an alternative for other hosts, each of which begins its own plan with the same. */
+    private boolean isPlannedThere(NextStep step, Task task) {
+        return step.condition() == Condition.OTHER
+                && !step.where().isHere()
+                && task.hosts().stream()
+                        .allMatch(other -> reports.containsKey(other)
+                                && plan(other).stream()
+                                        .limit(1)
+                                        .anyMatch(own -> own.where().isHere()
+                                                && task.actions().equals(own.actions())));
     }
 
     /** Rewords a step for a reader who is not on its host. A command gets its place from {@link RemoteSteps}. */

@@ -3,6 +3,7 @@ package io.etcdagent.ctl.multihost;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.restart.MemberRestart;
 import io.etcdagent.ctl.terminal.Color;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.ShellWords;
@@ -32,7 +33,7 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
 
     @Override
     public Optional<String> run(List<String> command) throws InterruptedException {
-        String line = ShellWords.join(command);
+        String line = Paragraph.keepTogether(ShellWords.join(command));
         terminal.printError(
                 Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
         ProcessBuilder builder = terminal.attach(ChildProcesses.withCallerEnvironment(command));
@@ -45,8 +46,7 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
         try {
             Process process = builder.start();
             // The terminal signals the command too. One that goes on, such as a package manager, is not killed halfway.
-            interruption.setListener(() -> terminal.printError(
-                    "Interrupted. Waiting for the command (process " + process.pid() + ") to end."));
+            interruption.setListener(() -> terminal.printError("Interrupted. Waiting for the command to end."));
             int status = process.waitFor();
             interruption.setListener(() -> {});
             Optional<String> unfinished = await(jobs);

@@ -16,7 +16,6 @@ import io.etcdagent.ctl.restore.Operator;
 import io.etcdagent.ctl.restore.RebuildPlan;
 import io.etcdagent.ctl.restore.RebuildResult;
 import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.BackupName;
@@ -143,7 +142,7 @@ public final class RebuildScreen implements Operator {
                         table.addRow(failure.obstacle().host().name(), "-", "unknown", "unknown", "not reached"));
         terminal.print(table.lines());
         if (plan.obstacles().isEmpty()) {
-            describeLoss(plan).forEach(line -> terminal.print(Paragraph.wrap(line, "    ", ctl.columns())));
+            terminal.print(describeLoss(plan));
         }
     }
 

@@ -5,6 +5,7 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
+import io.etcdagent.ctl.core.FollowUpCommand;
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.restart.Agent;
 import io.etcdagent.ctl.restart.ClusterRestart;
@@ -71,7 +72,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         }
     }
 
-    NextStep stepToContinue(List<Agent> remaining) {
+    NextStep stepToContinue(List<Agent> remaining) throws CommandException {
         // An upgrade skips the members that are done by itself.
         List<AgentHost> hosts = (task.isUpgrade() ? agents : remaining)
                 .stream().map(ConnectedAgent::hostOf).toList();
@@ -80,8 +81,10 @@ final class RemoteRestart implements ClusterRestart.Login {
             return NextStep.manual("Once all are healthy, repeat the command with its input and --host "
                     + AgentHost.joinAddresses(hosts));
         }
-        return NextStep.forCaller(
-                "To continue", ctl.commandLine().withHosts(hosts).toString());
+        FollowUpCommand command = hosts.equals(ctl.hosts())
+                ? ctl.commandLine()
+                : ctl.commandLine().withHosts(hosts);
+        return NextStep.forCaller("To continue", command.toString());
     }
 
     /** Refuses if the command on this host would get only a part of the input. */

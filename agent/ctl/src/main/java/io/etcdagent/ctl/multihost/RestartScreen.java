@@ -16,7 +16,6 @@ import io.etcdagent.ctl.restart.Console;
 import io.etcdagent.ctl.restart.MemberRestart;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.Action.Operate;
@@ -117,9 +116,7 @@ public final class RestartScreen implements Console {
         survey.findUnlisted()
                 .forEach(member -> showProgress(
                         NextStep.sanitizeName(member.name()) + " is left out, because --host does not list it."));
-        ClusterUpgrade.findPrecautions(checks.get()).stream()
-                .flatMap(text -> Paragraph.wrap(text, "", ctl.columns()).stream())
-                .forEach(this::showProgress);
+        ClusterUpgrade.findPrecautions(checks.get()).ifPresent(this::showProgress);
         List<Agent> order = restart.order();
         if (task.options().dryRun()) {
             return showPlan(order, checks.get());

@@ -71,7 +71,7 @@ public final class AcceptRollbackCommand implements ClusterCommand {
                         + result.revision() + ".")
                 .withDetail("The other agents will pick up the change within a few seconds.");
         if (result.abortedRollout() != null) {
-            notice = notice.withDetail("Rollout " + result.abortedRollout() + " was aborted.");
+            notice = notice.withDetail("The rollout was aborted.");
         }
         for (String member : result.excluded()) {
             notice = notice.withDetail(member + " was removed from the cluster. Its data is still on its host.");

@@ -15,11 +15,14 @@ import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.LockView.HolderView;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
@@ -73,7 +76,7 @@ public final class LockCommands {
         @Parameters(
                 arity = "0..1",
                 paramLabel = "OPERATION",
-                description = "Operation ID, as shown by 'etcd-agentctl lock'")
+                description = "Operation ID, as shown by 'etcd-agentctl unlock'")
         private @Nullable String operation;
 
         @Mixin
@@ -107,7 +110,7 @@ public final class LockCommands {
             }
             return ctl.print(ctl.request(agent -> agent.unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();
-                lines.add(Color.GREEN.apply("Removed the disruption record of operation " + request.operation() + "."));
+                lines.add(Color.GREEN.apply("Removed the disruption record."));
                 lines.addAll(format(lock, ctl.steps()));
                 return lines;
             });
@@ -154,12 +157,13 @@ public final class LockCommands {
         if (holder == null) {
             lines.add("The restart lock is " + Color.GREEN.apply("free") + ".");
         } else {
-            lines.add("The restart lock is " + Color.YELLOW.apply("held") + " by " + describe(holder));
-            lines.add("  Key " + holder.key() + prefixed(", lease ", holder.lease()));
+            lines.add("The restart lock is " + Color.YELLOW.apply("held") + " by " + holder.description());
+            lines.addAll(formatRelease(holder, lock));
         }
         int position = 1;
         for (HolderView waiter : lock.queue()) {
-            lines.add("  Queue position " + position++ + ": " + describe(waiter));
+            lines.add("  Queue position " + position++ + ": " + waiter.description());
+            lines.addAll(NoticeLayout.indent(formatRelease(waiter, lock)));
         }
         lines.addAll(formatDisruption(lock));
         DisruptionView disruption = lock.disruption();
@@ -169,8 +173,16 @@ public final class LockCommands {
         return lines;
     }
 
-    private static String describe(HolderView holder) {
-        return holder.description() + (holder.operation() == null ? "" : " (operation " + holder.operation() + ")");
+    /** Says how to cancel an operation that has not stopped its member yet, or else identifies a holder that is no agent. */
+    private static List<String> formatRelease(HolderView holder, LockView lock) {
+        String operation = holder.operation();
+        if (operation == null) {
+            return List.of("  Key " + holder.key() + prefixed(", lease ", holder.lease()));
+        }
+        NextStep cancel = NextStep.at(Place.OPERATOR_CHOOSES, "To cancel it", Call.of(Call.Kind.CANCEL, operation));
+        return lock.disruption() != null && lock.disruption().operation().equals(operation)
+                ? List.of()
+                : NoticeLayout.formatSteps(List.of(cancel));
     }
 
     private static List<String> formatDisruption(LockView lock) {
@@ -186,7 +198,7 @@ public final class LockCommands {
             case STOP, STOP_FOR_COMMAND, STOP_FOR_UPGRADE, GUARD -> "is under maintenance";
             case RESTART -> "is being restarted";
             case START -> "is being started";
-            case REBOOT_LOCK, STOP_FOR_REBOOT -> "holds the reboot lock";
+            case REBOOT_LOCK, STOP_FOR_REBOOT -> "is rebooting";
             case RECOVER, REBUILD, RESTORE, CHECK_JOIN, PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE ->
                 "is being replaced";
             case DEFRAGMENT, CLEAR_ALARM -> "is being defragmented and may not respond";
@@ -205,12 +217,6 @@ public final class LockCommands {
         return List.of(
                 Color.YELLOW.apply(member) + " on " + disruption.host() + ' ' + state + " (since " + disruption.since()
                         + phase + ")",
-                formatOperation(disruption));
-    }
-
-    /** Returns an indented line that describes the operation that wrote a disruption record. */
-    static String formatOperation(DisruptionView disruption) {
-        return "  Operation " + disruption.operation() + ", fencing token " + Long.toUnsignedString(disruption.token())
-                + ", requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason());
+                "  Requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason()));
     }
 }

@@ -420,10 +420,10 @@ public final class RolloutCommands {
         if (!result.id().equals(initialState.id())) {
             throw new CommandException(
                     ExitCode.FAILED,
-                    Notice.of("Rollout " + initialState.id() + " has finished and was replaced by " + result.id() + ".")
+                    Notice.of("The rollout has finished, and another one has been started.")
                             .withNext(ctl.steps()
                                     .apply(List.of(NextStep.here(
-                                            "To see its result",
+                                            "To see the result of the first",
                                             Call.of(Call.Kind.SHOW_OPERATION, initialState.id()))))));
         }
         ctl.setResult(result);
@@ -444,6 +444,6 @@ public final class RolloutCommands {
                         statusListener,
                         EventFollower.RECONNECT_TIMEOUT,
                         ctl.steps())
-                .follow(ctl.terminal(), interruptNotice, listener);
+                .follow(ctl.terminal(), () -> interruptNotice, listener);
     }
 }

@@ -67,35 +67,45 @@ public final class RolloutFormatter {
     public static List<String> formatSummary(RolloutView rollout) {
         Notice notice = Objects.requireNonNullElse(
                 rollout.notice(),
-                Notice.of(formatTitle(rollout) + ": " + rollout.state().wireName()));
-        boolean failuresExplained = isPausedByExplainedFailures(rollout);
-        String headline = failuresExplained ? formatTitle(rollout) + " was paused automatically." : notice.summary();
-        Notice summary = new Notice(headline, notice.details(), List.of());
-        // The summary of a successful rollout already includes the counts.
-        if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
-            summary = summary.withDetail(failuresExplained ? formatSucceeded(rollout) : formatProgress(rollout));
+                Notice.of(rollout.kind().displayName() + ": " + rollout.state().wireName()));
+        Notice summary = notice.withoutSteps();
+        if (isStoppedByExplainedFailures(rollout)) {
+            // The state of the member comes before that of the rollout.
+            List<String> details = notice.details();
+            String outcome = rollout.state() == RolloutState.FAILED ? " failed: " : " was paused automatically: ";
+            summary = Notice.of(details.get(0))
+                    .withDetails(details.subList(1, details.size()))
+                    .withDetail(rollout.kind().displayName() + outcome + formatSucceeded(rollout) + ".");
+        } else if (rollout.state() != RolloutState.PLANNED && rollout.state() != RolloutState.SUCCEEDED) {
+            // The summary of a successful rollout already includes the counts.
+            summary = summary.withDetail(formatProgress(rollout));
         }
         return NoticeLayout.format(summary, color(rollout.state()));
     }
 
-    /** Returns whether the rollout was paused by failed operations, whose results in its notice name the members. */
-    private static boolean isPausedByExplainedFailures(RolloutView rollout) {
-        RolloutPause pause = rollout.pause();
+    /** Returns whether the rollout was paused or ended by failed operations, whose results in its notice name the members. */
+    private static boolean isStoppedByExplainedFailures(RolloutView rollout) {
+        String since = findStopTime(rollout);
         List<RolloutMemberView> failed = rollout.membersInState(RolloutMemberState.FAILED);
-        return pause != null
+        return since != null
                 && hasFailureDetails(rollout)
+                && !Objects.requireNonNull(rollout.notice()).details().isEmpty()
                 && !failed.isEmpty()
-                && failed.stream().allMatch(member -> hasRunBefore(member, pause));
+                && failed.stream().allMatch(member -> hasRunBefore(member, since));
     }
 
-    /** Returns whether the member's operation got past its gates, and had ended when the rollout was paused. */
-    private static boolean hasRunBefore(RolloutMemberView member, RolloutPause pause) {
+    private static @Nullable String findStopTime(RolloutView rollout) {
+        return rollout.pause() == null ? rollout.endedAt() : rollout.pause().since();
+    }
+
+    /** Returns whether the member's operation got past its gates, and had ended by that time. */
+    private static boolean hasRunBefore(RolloutMemberView member, String time) {
         String endedAt = member.endedAt();
         if (endedAt == null || member.phase() == Phase.QUEUE || member.phase() == Phase.CHECK) {
             return false;
         }
         try {
-            return !Instant.parse(endedAt).isAfter(Instant.parse(pause.since()));
+            return !Instant.parse(endedAt).isAfter(Instant.parse(time));
         } catch (DateTimeParseException e) {
             return false;
         }
@@ -106,7 +116,8 @@ public final class RolloutFormatter {
      * idle, because {@link #formatResult} prints it.
      */
     static List<String> formatFrame(RolloutView rollout, Instant now) {
-        List<String> lines = new ArrayList<>(rollout.isIdle() ? List.of(formatTitle(rollout)) : formatSummary(rollout));
+        List<String> lines =
+                new ArrayList<>(rollout.isIdle() ? List.of(rollout.kind().displayName()) : formatSummary(rollout));
 
         lines.addAll(formatMembers(rollout, now, /* brief= */ true));
         return lines;
@@ -121,7 +132,7 @@ public final class RolloutFormatter {
     static List<String> formatChanges(@Nullable RolloutView previous, RolloutView rollout, Instant now) {
         List<String> lines = new ArrayList<>();
         if (previous == null) {
-            lines.add(formatTitle(rollout));
+            lines.add(rollout.kind().displayName());
         } else if (!rollout.isIdle() && !previous.message().equals(rollout.message())) {
             lines.addAll(formatSummary(rollout));
         }
@@ -212,10 +223,6 @@ public final class RolloutFormatter {
                 + (total == 1 ? " member " : " members ") + rollout.kind().pastParticiple();
     }
 
-    private static String formatTitle(RolloutView rollout) {
-        return rollout.kind().displayName() + ' ' + rollout.id();
-    }
-
     /** Returns whether the rollout's notice already explains why its members failed. */
     private static boolean hasFailureDetails(RolloutView rollout) {
         RolloutPause pause = rollout.pause();
@@ -251,7 +258,7 @@ public final class RolloutFormatter {
                     formatElapsed(member, now),
                     detail.strip());
         }
-        return NoticeLayout.indent(table.lines());
+        return NoticeLayout.indent(table.linesWithProse());
     }
 
     /** Returns how long the member's operation took, or has taken so far. */
@@ -305,7 +312,8 @@ public final class RolloutFormatter {
                             .computeIfAbsent(detail, ignored -> new ArrayList<>())
                             .add(formatMemberName(member)));
         }
-        namesByDetail.forEach((detail, names) -> lines.add("On " + Place.joinWords(names) + ": " + detail));
+        namesByDetail.forEach((detail, names) ->
+                lines.add("On " + Place.joinWords(names.stream().sorted().toList()) + ": " + detail));
         for (RolloutMemberView member : rollout.membersInState(RolloutMemberState.FAILED)) {
             List<String> gates = NoticeLayout.formatFailedGates(member.gates());
             if (!gates.isEmpty() && !hasFailureDetails(rollout)) {
@@ -321,8 +329,7 @@ public final class RolloutFormatter {
 
     /** Says where to learn why the rollout has stopped by itself. It has no steps of its own, because etcd's clients can forge it. */
     private static List<NextStep> findCauseSteps(RolloutView rollout) {
-        String since =
-                rollout.pause() == null ? rollout.endedAt() : rollout.pause().since();
+        String since = findStopTime(rollout);
         OperationRequest dryRun =
                 OperationRequest.of(rollout.kind().operation()).withDryRun(true);
         List<NextStep> steps = new ArrayList<>();
@@ -331,7 +338,7 @@ public final class RolloutFormatter {
             if (refused && member.endedAt() != null && !member.gates().stream().allMatch(GateView::passed)) {
                 steps.add(NextStep.forUnit(Place.named(member.name()), "To see what to do", new Operate(dryRun)));
             } else if (member.state() == RolloutMemberState.FAILED) {
-                steps.add(NextStep.findCause().on(member.name()));
+                steps.add(NextStep.findCause().withPurpose("To see what to do").on(member.name()));
             } else if (steps.isEmpty()
                     && hasFailureDetails(rollout)
                     && member.state() == RolloutMemberState.SUCCEEDED
@@ -413,7 +420,7 @@ public final class RolloutFormatter {
     }
 
     private static String formatMemberNames(List<RolloutMemberView> members) {
-        return members.stream().map(RolloutFormatter::formatMemberName).collect(Collectors.joining(", "));
+        return members.stream().map(RolloutFormatter::formatMemberName).sorted().collect(Collectors.joining(", "));
     }
 
     private static String formatSymbol(RolloutMemberState state) {

@@ -62,7 +62,10 @@ public enum Color {
             if (isMarker(codePoint)) {
                 current = VALUES.get(codePoint - PLAIN.marker);
                 output.append(colorEnabled ? current.escapeSequence() : "");
-            } else if (codePoint == '\n' || codePoint == '\r' || codePoint == '\t') {
+            } else if (codePoint == '\n'
+                    || codePoint == '\r'
+                    || codePoint == '\t'
+                    || codePoint == Paragraph.UNBREAKABLE_SPACE) {
                 output.append(' ');
             } else if (KeyFormat.isPrintable(codePoint)) {
                 output.appendCodePoint(codePoint);

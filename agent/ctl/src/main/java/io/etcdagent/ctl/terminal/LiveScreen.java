@@ -8,13 +8,13 @@ import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
- * A block of lines at the bottom of the terminal that is redrawn on each change and once per second. Long lines are
- * truncated.
+ * A block of lines at the bottom of the terminal that is redrawn on each change and once per second.
  */
 public final class LiveScreen implements AutoCloseable {
 
-    // DEC private modes and ECMA-48 sequences. Wrapping is disabled while a frame is drawn, because a wrapped line
-    // would shift the cursor position of the next frame. It is re-enabled after each frame in case of Ctrl-C.
+    // DEC private modes and ECMA-48 sequences. The terminal's own wrapping is disabled while a frame is drawn,
+    // because it would shift the cursor position of the next frame. It is re-enabled after each frame in case of
+    // Ctrl-C.
     private static final String NO_WRAP = "\u001b[?7l";
     private static final String WRAP = "\u001b[?7h";
     private static final String CLEAR_DOWN = "\u001b[J";
@@ -55,17 +55,20 @@ public final class LiveScreen implements AutoCloseable {
     }
 
     private synchronized void draw() {
-        if (closed) {
-            return;
+        if (!closed) {
+            draw(NO_WRAP);
         }
-        StringBuilder text = new StringBuilder(NO_WRAP);
+    }
+
+    private void draw(String wrapMode) {
+        StringBuilder text = new StringBuilder(wrapMode);
         if (drawnLines > 0) {
             text.append("\u001b[").append(drawnLines).append('A');
         }
         text.append('\r').append(CLEAR_DOWN);
         // Leave the cursor on a new line below the frame.
-        List<String> lines =
-                Stream.concat(frame.get().stream(), Stream.ofNullable(notice)).toList();
+        List<String> lines = Paragraph.wrap(
+                Stream.concat(frame.get().stream(), Stream.ofNullable(notice)).toList(), terminal.outColumns());
         lines.forEach(
                 line -> text.append(Color.render(line, terminal.colorEnabled())).append('\n'));
         terminal.out().print(text.append(WRAP));
@@ -73,10 +76,10 @@ public final class LiveScreen implements AutoCloseable {
         drawnLines = lines.size();
     }
 
-    /** Draws the final frame and leaves it on the screen. */
+    /** Draws the final frame and leaves it on the screen, with even the longest word in full. */
     @Override
     public synchronized void close() {
-        draw();
+        draw(WRAP);
         closed = true;
         timer.cancel();
     }

@@ -3,11 +3,34 @@ package io.etcdagent.ctl.terminal;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 
-/** Breaks text into lines. */
+/**
+ * Breaks prose between words. A word or a command is never broken, so that it can be pasted: one that is too long gets a
+ * line of its own.
+ */
 public final class Paragraph {
 
+    /** The width of output that is not a terminal, so that a script finds each message on one line. */
+    public static final int UNLIMITED = Integer.MAX_VALUE;
+
+    /** A space at which no line is broken. It is a Unicode noncharacter, like the markers of {@link Color}. */
+    static final char UNBREAKABLE_SPACE = '\ufddf';
+
     private static final int DEFAULT_COLUMNS = 80;
+    private static final int HANGING_INDENT = 4;
+
+    /** A space before a word. Mere punctuation, with or without markers, stays with what precedes it. */
+    private static final Pattern BREAK = Pattern.compile(" (?=\\S*[^\\s\\p{Punct}\\ufdd0-\\ufddf])");
+
+    /** The indentation of a line, and the columns of a table that precede its prose. */
+    private static final Pattern MARGIN = Pattern.compile("(.{0,38} {2})(?=\\S)");
+
+    private static final Pattern QUOTED_COMMAND = Pattern.compile("(?<= )'(etcd|systemctl)[^']*'");
+
+    private static final Pattern COMMAND =
+            Pattern.compile("^(etcd-agent|etcdctl |ETCDCTL_|systemctl |journalctl )| && ");
 
     private Paragraph() {}
 
@@ -29,53 +52,59 @@ public final class Paragraph {
                 .sum();
     }
 
-    /**
-     * Breaks a label and a message. What follows the message's last colon stays on one line if it fits one or is a
-     * shell's AND list, because the text of an exception may end with a command.
-     */
-    public static List<String> wrapMessage(String label, String message, String indent, int columns) {
-        int colon = message.lastIndexOf(": ");
-        List<String> lines = wrap(label + message, indent, columns);
-        String tail = colon < 0 ? "" : message.substring(colon + 2);
-        if (!lines.get(lines.size() - 1).endsWith(tail) && (fits(indent + tail, columns) || tail.contains(" && "))) {
-            lines = new ArrayList<>(wrap(label + message.substring(0, colon + 1), indent, columns));
-            lines.add(indent + tail);
-        }
-        return lines;
+    /** Makes a command, a file's name or a row of data count as one word. {@link Terminal} prints it unchanged. */
+    public static String keepTogether(String text) {
+        return text.replace(' ', UNBREAKABLE_SPACE);
     }
 
-    /**
-     * Breaks the text at spaces. A long word, such as a path, is indented less, and is broken only if that is not
-     * enough.
-     *
-     * @param indent the start of each line but the first
-     */
-    public static List<String> wrap(String text, String indent, int columns) {
+    public static List<String> wrap(List<String> lines, int columns) {
+        return lines.stream().flatMap(line -> wrap(line, columns).stream()).toList();
+    }
+
+    /** Breaks a line. The rest is indented further or, in a table, aligned with its column. */
+    public static List<String> wrap(String text, int columns) {
+        if (fits(text, columns)) {
+            return List.of(text);
+        }
+        int indent = findIndent(text);
         List<String> lines = new ArrayList<>();
         String line = null;
-        for (String word : text.split(" ", -1)) {
+        for (String word : BREAK.split(markCommands(text, columns - indent), -1)) {
             if (line == null) {
                 line = word;
             } else if (line.isBlank() || fits(line + " " + word, columns)) {
                 line += " " + word;
             } else {
                 lines.add(line.stripTrailing());
+                // A long word, such as a path, is indented less if it then fits.
                 int room = columns - Color.width(word);
-                line = (room > 0 && room < indent.length() ? " ".repeat(room) : indent) + word;
-            }
-            if (!fits(line, columns)) {
-                StringBuilder part = new StringBuilder();
-                for (int character : line.codePoints().toArray()) {
-                    if (!fits(part + Character.toString(character), columns)) {
-                        lines.add(part.toString());
-                        part = new StringBuilder(indent);
-                    }
-                    part.appendCodePoint(character);
-                }
-                line = part.toString();
+                line = " ".repeat(room > 0 ? Math.min(room, indent) : indent) + word;
             }
         }
         lines.add(String.valueOf(line));
         return lines;
+    }
+
+    private static int findIndent(String text) {
+        Matcher margin = MARGIN.matcher(Color.render(text, false));
+        int width = margin.lookingAt() ? margin.end() : 0;
+        return width > HANGING_INDENT ? width : width + HANGING_INDENT;
+    }
+
+    /** Keeps the commands together that are a part of a message, such as that of an exception, and so are not marked. */
+    private static String markCommands(String text, int columns) {
+        String marked = QUOTED_COMMAND
+                .matcher(text)
+                .replaceAll(quoted -> Matcher.quoteReplacement(keepTogether(quoted.group())));
+        int colon = marked.lastIndexOf(": ");
+        String tail = marked.substring(colon + 1).stripLeading();
+        // The colon of a label, such as "Next:", has no word before it. A message ends without a period after a
+        // command.
+        boolean mayBeCommand = colon > 0
+                && marked.substring(0, colon).strip().contains(" ")
+                && !Color.render(tail, false).endsWith(".");
+        return mayBeCommand && (fits(tail, columns) || COMMAND.matcher(tail).find())
+                ? marked.substring(0, colon + 2) + keepTogether(tail)
+                : marked;
     }
 }

@@ -39,7 +39,9 @@ public final class ProgressLine implements AutoCloseable {
         if (terminal.tty()) {
             lastUpdateNanos = System.nanoTime();
             shown = true;
-            terminal.err().print(CLEAR_LINE + Color.render(text, false));
+            // Only one row can be erased.
+            String row = Paragraph.wrap(text, terminal.errColumns() - 1).get(0);
+            terminal.err().print(CLEAR_LINE + Color.render(row, false));
             terminal.err().flush();
         }
     }

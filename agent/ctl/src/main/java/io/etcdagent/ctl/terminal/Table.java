@@ -24,7 +24,13 @@ public final class Table {
         rows.add(Stream.of(fields).map(Object::toString).toList());
     }
 
+    /** Returns rows of data, which are never broken. */
     public List<String> lines() {
+        return linesWithProse().stream().map(Paragraph::keepTogether).toList();
+    }
+
+    /** Returns rows whose last column is broken on a terminal. */
+    public List<String> linesWithProse() {
         List<Integer> widths = new ArrayList<>();
         for (List<String> row : rows) {
             for (int column = 0; column < row.size(); column++) {

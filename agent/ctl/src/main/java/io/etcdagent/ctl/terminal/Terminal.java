@@ -12,6 +12,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -20,6 +21,8 @@ import java.util.stream.Stream;
  * @param interactive whether the user can respond to prompts
  * @param tty whether standard output is a terminal that supports redrawing
  * @param pipedInput the bytes of standard input, if that is a pipe or a file, which only one reader gets
+ * @param outColumns the width at which prose on standard output is broken
+ * @param errColumns the same for standard error
  */
 public record Terminal(
         PrintStream out,
@@ -28,7 +31,9 @@ public record Terminal(
         boolean interactive,
         boolean tty,
         boolean colorEnabled,
-        Optional<InputStream> pipedInput) {
+        Optional<InputStream> pipedInput,
+        int outColumns,
+        int errColumns) {
 
     private static final int S_IFCHR = 0x2000;
 
@@ -41,7 +46,9 @@ public record Terminal(
                 isTerminal(0) && isTerminal(2),
                 tty,
                 tty && environment.getOrDefault("NO_COLOR", "").isEmpty(),
-                isInputDevice() ? Optional.empty() : Optional.of(System.in));
+                isInputDevice() ? Optional.empty() : Optional.of(System.in),
+                isTerminal(1) ? Paragraph.columns(environment) : Paragraph.UNLIMITED,
+                isTerminal(2) ? Paragraph.columns(environment) : Paragraph.UNLIMITED);
     }
 
     /** Returns whether standard input is a terminal or /dev/null. Unlike {@link #isTerminal}, it needs no /proc. */
@@ -70,7 +77,7 @@ public record Terminal(
 
     /** Returns this terminal with all text on standard error, for when standard output is reserved for JSON. */
     public Terminal toStandardError() {
-        return new Terminal(err, err, in, interactive, false, false, pipedInput);
+        return new Terminal(err, err, in, interactive, false, false, pipedInput, errColumns, errColumns);
     }
 
     /** Returns a builder for a child process that reads and writes where this terminal does. */
@@ -83,7 +90,13 @@ public record Terminal(
         return child.inheritIO();
     }
 
+    /** Prints prose, which is broken between words on a terminal. */
     public void print(List<String> lines) {
+        printData(Paragraph.wrap(lines, outColumns));
+    }
+
+    /** Prints lines that are never broken. */
+    public void printData(List<String> lines) {
         lines.forEach(this::printBuffered);
         out.flush();
     }
@@ -92,14 +105,14 @@ public record Terminal(
         print(List.of(line));
     }
 
-    /** Prints a line without flushing, for long listings. */
+    /** Prints a line of data without flushing, for long listings. */
     public void printBuffered(String line) {
         // Writing one byte array is much faster than PrintStream.println.
         out.writeBytes((Color.render(line, colorEnabled) + '\n').getBytes(StandardCharsets.UTF_8));
     }
 
     public void printError(String line) {
-        err.println(Color.render(line, colorEnabled && interactive));
+        Paragraph.wrap(line, errColumns).forEach(part -> err.println(Color.render(part, colorEnabled && interactive)));
         err.flush();
     }
 
@@ -111,7 +124,9 @@ public record Terminal(
 
     /** Prompts for a line. Returns empty at the end of the input. */
     public Optional<String> prompt(String question) throws IOException {
-        err.print(Color.render(question, false) + ' ');
+        err.print(Paragraph.wrap(question, errColumns).stream()
+                .map(line -> Color.render(line, false))
+                .collect(Collectors.joining("\n", "", " ")));
         err.flush();
         return Optional.ofNullable(in.readLine()).map(String::strip);
     }

@@ -24,13 +24,13 @@ public final class Text {
                 : Character.toUpperCase(phrase.charAt(0)) + phrase.substring(1) + ".";
     }
 
-    /** Returns a member's name and ID, or only its ID if it has no name. */
+    /** Returns a member's name, with its ID if that is etcd's default, or only the ID if it has no name. */
     public static String formatMember(String name, String id) {
         if (name.isEmpty()) {
             return id;
         }
         // A host whose data is gone may not know its member.
-        return id.equals("0") ? name : name + " (" + id + ')';
+        return name.equals("default") && !id.equals("0") ? name + " (" + id + ')' : name;
     }
 
     /**

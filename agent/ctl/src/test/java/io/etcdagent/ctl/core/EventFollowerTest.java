@@ -3,6 +3,7 @@ package io.etcdagent.ctl.core;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutView;
@@ -33,17 +34,20 @@ class EventFollowerTest {
                 false,
                 false,
                 false,
-                Optional.empty());
+                Optional.empty(),
+                Paragraph.UNLIMITED,
+                Paragraph.UNLIMITED);
         List<String> statusMessages = new ArrayList<>();
         EventFollower<RolloutView> follower = new EventFollower<>(
                 () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),
                 RolloutView::isIdle,
                 statusMessages::add,
                 Duration.ZERO,
-                new RemoteSteps(new AgentHost(Optional.empty(), "", agent), List.of(), ""));
+                new RemoteSteps(new AgentHost(Optional.empty(), "", agent), List.of(), "", false));
 
         CommandException e = assertThrows(
-                CommandException.class, () -> follower.follow(terminal, Notice.of("Interrupted."), rollout -> {}));
+                CommandException.class,
+                () -> follower.follow(terminal, () -> Notice.of("Interrupted."), rollout -> {}));
 
         assertEquals(ExitCode.UNREACHABLE, e.exitCode());
         assertEquals(1, statusMessages.size(), statusMessages.toString());

@@ -34,7 +34,7 @@ class RemoteStepsTest {
     }
 
     private static String apply(NextStep step, AgentHost... hosts) {
-        return NextStep.join(new RemoteSteps(E1, List.of(hosts), "").apply(List.of(step)));
+        return NextStep.join(new RemoteSteps(E1, List.of(hosts), "", false).apply(List.of(step)));
     }
 
     @Test
@@ -73,9 +73,20 @@ class RemoteStepsTest {
                 apply(UNIT.spell(Steps.previewRebuild(Place.wholeClusterOr("e2"), "", Optional.empty())), E1, E2));
     }
 
+    @Test
+    void command_listIsInVariable_namesHostsOnlyIfTheyAreNeeded() {
+        RemoteSteps steps = new RemoteSteps(E1, List.of(E1, E2), "", true);
+
+        assertEquals("etcd-agentctl history", steps.command(List.of(E1, E2), "history"));
+        assertEquals("etcd-agentctl --host ssh://e2 start", steps.command(List.of(E2), "start"));
+        assertEquals(
+                "etcd-agentctl --host ssh://e1,ssh://e2 restart -- true",
+                steps.command(List.of(E1, E2), "restart -- true"));
+    }
+
     private static String printPlan(EvidenceFixture evidence) {
         List<AgentHost> hosts = List.of(host("m1"), host("m2"), host("m3"));
-        return NextStep.join(new RemoteSteps(hosts.get(0), hosts, "").apply(evidence.steps()));
+        return NextStep.join(new RemoteSteps(hosts.get(0), hosts, "", false).apply(evidence.steps()));
     }
 
     @Test

@@ -1,6 +1,7 @@
 package io.etcdagent.ctl.health;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.Incident;
@@ -53,15 +54,34 @@ class TimelineTest {
     }
 
     @Test
+    void format_degradationDuringOutage_isListedOnlyWithAnotherCause() {
+        Incident down = down("02:00:00", "rolled-back");
+        for (String diagnosis : List.of("rolled-back", "slow-disk")) {
+            Incident degraded = new Incident(
+                    IncidentKind.DEGRADED,
+                    down.members(),
+                    down.startedAt(),
+                    down.endedAt(),
+                    28_000,
+                    1,
+                    "Why.",
+                    diagnosis,
+                    null);
+
+            List<String> lines = Timeline.format(List.of(source("e1", 0, down), source("e2", 0, degraded)), 80);
+
+            assertEquals(diagnosis.equals("slow-disk"), lines.toString().contains("degraded"), lines::toString);
+        }
+    }
+
+    @Test
     void formatLast_longName_isOneLine() {
         for (IncidentKind kind : IncidentKind.values()) {
             for (int count : List.of(1, 1000)) {
                 LastIncident last =
                         new LastIncident(kind, List.of("etcd-1.fra.example.com"), 5_000_000, count, 5_000_000);
-                assertEquals(
-                        1,
-                        Timeline.formatLast(last, "etcd-agentctl history", 80).size(),
-                        last::toString);
+                assertTrue(
+                        Timeline.formatLast(last, "etcd-agentctl history", 80).length() <= 80, last::toString);
             }
         }
     }

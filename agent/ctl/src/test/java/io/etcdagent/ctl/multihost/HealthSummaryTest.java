@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.host.spelling.Spelling;
@@ -43,7 +44,15 @@ class HealthSummaryTest {
                 .mapToObj(n -> "ssh://e" + n)
                 .collect(Collectors.joining(","));
         Terminal terminal = new Terminal(
-                System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false, Optional.empty());
+                System.out,
+                System.err,
+                new BufferedReader(Reader.nullReader()),
+                false,
+                false,
+                false,
+                Optional.empty(),
+                Paragraph.UNLIMITED,
+                Paragraph.UNLIMITED);
         EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", hosts), InstantSource.system());
         try {
             Map<AgentHost, HealthReport> reports = new LinkedHashMap<>();
@@ -68,17 +77,20 @@ class HealthSummaryTest {
     }
 
     @Test
-    void merge_alternativeDependsOnItsHost_isKeptAndAttributed() throws CommandException {
+    void merge_alternativeForOtherHost_isKeptUnlessThatHostPlansIt() throws CommandException {
         Step start = Steps.START.withPurpose("Unless restored");
         Step other = Steps.START.withPurpose("If this host was restored").optional();
 
         assertEquals(
                 List.of(
                         "Unless restored: etcd-agentctl --host ssh://e2 start",
-                        "If e2 was restored: etcd-agentctl --host ssh://e1 start",
+                        "Unless restored: etcd-agentctl --host ssh://e1 start"),
+                join(List.of(List.of(start, other.on("e2")), List.of(start, other.on("e1")))));
+        assertEquals(
+                List.of(
                         "Unless restored: etcd-agentctl --host ssh://e1 start",
                         "If e1 was restored: etcd-agentctl --host ssh://e2 start"),
-                join(List.of(List.of(start, other.on("e2")), List.of(start, other.on("e1")))));
+                join(List.of(List.of(start, other.on("e2")), List.of())));
     }
 
     @ParameterizedTest
@@ -88,9 +100,7 @@ class HealthSummaryTest {
                 .onlyIf(NextStep.Condition.QUORUM_LOST);
 
         assertEquals(
-                List.of(
-                        text + ": etcd-agentctl --host ssh://e1 health",
-                        text + ": etcd-agentctl --host ssh://e1,ssh://e2 rebuild --dry-run"),
+                List.of(text + ": etcd-agentctl --host ssh://e1 health", text + ": etcd-agentctl rebuild --dry-run"),
                 join(List.of(
                         List.of(Step.here(text, Show.PROGRESS), Step.at(Place.named("e2"), text, Show.CAUSE), rebuild),
                         List.of(Step.at(Place.named("e1"), text), rebuild))));
@@ -99,7 +109,15 @@ class HealthSummaryTest {
     @Test
     void merge_publishedWarning_isKeptOnlyForHostThatWasNotAsked() throws CommandException {
         Terminal terminal = new Terminal(
-                System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false, Optional.empty());
+                System.out,
+                System.err,
+                new BufferedReader(Reader.nullReader()),
+                false,
+                false,
+                false,
+                Optional.empty(),
+                Paragraph.UNLIMITED,
+                Paragraph.UNLIMITED);
         EtcdAgentCtl ctl =
                 new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", "ssh://e1,ssh://e2"), InstantSource.system());
         try {

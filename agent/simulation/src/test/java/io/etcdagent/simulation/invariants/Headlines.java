@@ -4,6 +4,7 @@ import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.multihost.HealthSummary;
+import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
@@ -84,7 +85,15 @@ public final class Headlines {
     public static List<Reason> merge(List<SimulatedHost> order, Map<SimulatedHost, HealthReport> reports) {
         String hosts = order.stream().map(host -> "ssh://" + host.name()).collect(Collectors.joining(","));
         Terminal terminal = new Terminal(
-                System.out, System.err, new BufferedReader(Reader.nullReader()), false, false, false, Optional.empty());
+                System.out,
+                System.err,
+                new BufferedReader(Reader.nullReader()),
+                false,
+                false,
+                false,
+                Optional.empty(),
+                Paragraph.UNLIMITED,
+                Paragraph.UNLIMITED);
         EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", hosts), InstantSource.system());
         try {
             Map<AgentHost, HealthReport> byAgent = new LinkedHashMap<>();

@@ -5,13 +5,20 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.Ways;
+import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.daemon.health.advice.RepairPlannerTest;
 import io.etcdagent.protocol.NextStep;
+import java.io.BufferedReader;
+import java.io.ByteArrayOutputStream;
 import java.io.IOException;
+import java.io.PrintStream;
+import java.io.Reader;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import org.junit.jupiter.api.Tag;
@@ -50,11 +57,14 @@ class PlansGoldenTest {
                         condition == NextStep.Condition.LOSS_ACCEPTED || condition == NextStep.Condition.QUORUM_LOST)) {
             assertEquals(plan, shown, "a way that gives up data must not hide another");
         }
-        List<String> lines = new ArrayList<>(NoticeLayout.formatNextSteps(shown, 80));
+        List<String> lines = new ArrayList<>(NoticeLayout.formatNextSteps(shown));
         lines.addAll(shown.size() < plan.size() ? List.of("Other ways:") : List.of());
-        plan.stream()
-                .filter(step -> !shown.contains(step))
-                .forEach(step -> lines.addAll(NoticeLayout.formatStep(step, 80)));
-        return String.join("\n", lines) + "\n";
+        lines.addAll(NoticeLayout.formatSteps(
+                plan.stream().filter(step -> !shown.contains(step)).toList()));
+        ByteArrayOutputStream screen = new ByteArrayOutputStream();
+        PrintStream out = new PrintStream(screen, true, StandardCharsets.UTF_8);
+        new Terminal(out, out, new BufferedReader(Reader.nullReader()), false, true, false, Optional.empty(), 80, 80)
+                .print(lines);
+        return screen.toString(StandardCharsets.UTF_8);
     }
 }

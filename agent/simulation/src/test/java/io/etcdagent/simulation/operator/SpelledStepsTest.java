@@ -65,7 +65,7 @@ class SpelledStepsTest extends CtlFixture {
                         .toList();
         AgentHost origin =
                 hosts.stream().filter(host -> host.isKnownAs("m1")).findFirst().orElseThrow();
-        return new RemoteSteps(origin, hosts, addresses.startsWith("https") ? " --cacert ca.pem" : "");
+        return new RemoteSteps(origin, hosts, addresses.startsWith("https") ? " --cacert ca.pem" : "", false);
     }
 
     private static String name(String address) {
