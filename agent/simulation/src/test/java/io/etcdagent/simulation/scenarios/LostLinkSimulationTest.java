@@ -105,21 +105,15 @@ class LostLinkSimulationTest {
     }
 
     @Test
-    void health_hostIsIsolated_blamesNoLink() {
+    void health_hostIsIsolatedAndReturns_blamesNoLink() {
         Scheduler.runMany(4, scheduler -> {
             Cluster cluster = new Cluster(scheduler, 3);
             SimulatedHost lost = cluster.fixture.pick(cluster.fixture.hosts);
             cluster.fixture.etcd.isolate(lost.name());
 
-            for (int second = 0; second < 30; second++) {
-                scheduler.sleep(Duration.ofSeconds(1), "let the members notice");
-                for (SimulatedHost host : cluster.fixture.hosts) {
-                    String report = host.call(api -> api.health().health())
-                            .orElseThrow()
-                            .toString();
-                    assertFalse(report.contains("cannot reach each other"), report);
-                }
-            }
+            assertNoLinkIsBlamed(cluster, Duration.ofSeconds(1));
+            cluster.fixture.etcd.healPartitions();
+            assertNoLinkIsBlamed(cluster, Duration.ofMillis(100));
         });
     }
 
@@ -204,5 +198,17 @@ class LostLinkSimulationTest {
                 assertEquals(Verdict.HEALTHY, cluster.routineVerdict());
             }
         });
+    }
+
+    private static void assertNoLinkIsBlamed(Cluster cluster, Duration interval) throws Exception {
+        for (int check = 0; check < 20; check++) {
+            cluster.fixture.scheduler.sleep(interval, "let the members notice");
+            for (SimulatedHost host : cluster.fixture.hosts) {
+                String report = host.call(api -> api.health().freshHealth())
+                        .orElseThrow()
+                        .toString();
+                assertFalse(report.contains("cannot reach each other"), report);
+            }
+        }
     }
 }

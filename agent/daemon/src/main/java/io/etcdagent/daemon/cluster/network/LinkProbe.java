@@ -8,6 +8,7 @@ import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.host.time.Time;
@@ -85,8 +86,13 @@ public final class LinkProbe {
         }
     }
 
+    /** A reading of the metrics, with the voters that were serving then. It is outdated once those change. */
     private record Scrape(
-            long nanos, boolean succeeded, Set<MemberId> activePeers, Map<MemberId, InactivePeer> inactivePeers) {
+            long nanos,
+            List<Member> serving,
+            boolean succeeded,
+            Set<MemberId> activePeers,
+            Map<MemberId, InactivePeer> inactivePeers) {
 
         private boolean reportsLost(MemberId id) {
             InactivePeer peer = inactivePeers.get(id);
@@ -211,7 +217,9 @@ public final class LinkProbe {
         List<Callable<EtcdMetrics>> calls = new ArrayList<>();
         sources.forEach((id, endpoint) -> {
             Scrape last = scrapes.get(id);
-            if (last == null || !last.isCurrent(now, onDemand)) {
+            if (last == null
+                    || !last.isCurrent(now, onDemand)
+                    || !last.serving().equals(cluster.servingVoters())) {
                 due.add(id);
                 calls.add(() -> EtcdMetrics.parse(
                         http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT),
@@ -228,16 +236,23 @@ public final class LinkProbe {
         for (int index = 0; index < due.size(); index++) {
             MemberId id = due.get(index);
             try {
-                scrapes.put(id, toScrape(id, results.get(index).get()));
+                scrapes.put(id, toScrape(id, cluster, results.get(index).get()));
             } catch (ExecutionException | CancellationException e) {
                 log.debug("Cannot read the metrics of member {}: {}", id.hex(), e.getMessage());
                 Scrape last = scrapes.get(id);
-                scrapes.put(id, new Scrape(now, false, Set.of(), last == null ? Map.of() : last.inactivePeers()));
+                scrapes.put(
+                        id,
+                        new Scrape(
+                                now,
+                                cluster.servingVoters(),
+                                false,
+                                Set.of(),
+                                last == null ? Map.of() : last.inactivePeers()));
             }
         }
     }
 
-    private Scrape toScrape(MemberId id, EtcdMetrics metrics) {
+    private Scrape toScrape(MemberId id, ClusterView cluster, EtcdMetrics metrics) {
         long now = metrics.timestampNanos();
         Scrape last = scrapes.get(id);
         Map<MemberId, InactivePeer> peers = new HashMap<>();
@@ -245,6 +260,6 @@ public final class LinkProbe {
             InactivePeer known = last == null ? null : last.inactivePeers().get(peer);
             peers.put(peer, known == null ? new InactivePeer(now, probes) : known.update(now, probes));
         });
-        return new Scrape(now, true, metrics.load().activePeers(), peers);
+        return new Scrape(now, cluster.servingVoters(), true, metrics.load().activePeers(), peers);
     }
 }
