@@ -143,6 +143,6 @@ final class Normalizer implements UnaryOperator<String> {
             }
             table.addRow((Object[]) row);
         }
-        return table.lines().stream().map(line -> indent + line + "\n").collect(Collectors.joining());
+        return table.linesWithProse().stream().map(line -> indent + line + "\n").collect(Collectors.joining());
     }
 }
