@@ -114,9 +114,9 @@ shrink_database() {
 
 # Keeps the size of the database the same for each measurement.
 delete_client_keys() {
-    etcdctl_with_long_timeout host1 del --prefix /comparison/ >/dev/null &&
-        etcdctl_with_long_timeout host1 put /comparison/end '' >/dev/null &&
-        etcdctl_with_long_timeout host1 compact --physical "$(status_field host1 revision)" >/dev/null || die "cannot delete the client's keys"
+    etcdctl_with_long_timeout host1 del --prefix /comparison/ >/dev/null || die "cannot delete the client's keys"
+    etcdctl_with_long_timeout host1 put /comparison/end '' >/dev/null || die "cannot write a new revision"
+    etcdctl_with_long_timeout host1 compact --physical "$(status_field host1 revision)" >/dev/null || die "cannot compact the history"
 }
 
 log_peak_memory() { log "Peak RSS of the agent on $1: $(on_host "$1" sed -n 's/^VmHWM:\s*//p' "/proc/$(main_pid "$1" etcd-agent)/status")"; }
