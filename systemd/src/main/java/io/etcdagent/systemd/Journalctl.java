@@ -45,10 +45,14 @@ public final class Journalctl {
         return readTail(unit.value(), "--unit=" + unit, lines);
     }
 
-    /** Returns whether the unit, or systemd about it, has logged anything since the host booted. */
-    public boolean hasEntrySinceBoot(UnitName unit) throws SystemdException {
+    /**
+     * Returns whether the unit, or systemd about it, has logged anything since a time.
+     *
+     * @param timestamp as systemctl prints it
+     */
+    public boolean hasEntrySince(UnitName unit, String timestamp) throws SystemdException {
         LineTail tail = new LineTail(1);
-        return !read(unit.value(), List.of("--boot", "--lines=1", "--unit=" + unit), tail)
+        return !read(unit.value(), List.of("--since=" + timestamp, "--lines=1", "--unit=" + unit), tail)
                 || !tail.lines().isEmpty();
     }
 

@@ -180,7 +180,8 @@ public final class SystemdUnit implements EtcdUnit {
     @Override
     public boolean wasStartedSinceBoot() throws UnitException {
         try {
-            return journalctl.hasEntrySinceBoot(unit);
+            // In a container, the agent's sandbox has another boot ID than the journal, so --boot would find nothing.
+            return journalctl.hasEntrySince(unit, systemctl.showManager("UserspaceTimestamp"));
         } catch (SystemdException e) {
             throw new UnitException(e);
         }
