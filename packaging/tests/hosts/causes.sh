@@ -208,8 +208,8 @@ scenario_cause_is_successor_at_new_address() {
     set_cluster_hosts "${cluster_hosts[@]}"
     shows_first_screen host3 "If this host succeeds the one at $old_address" || return 1
     expected_status=3 run_printed_step host3 || return 1
-    log "$output"
-    run_printed_step host3 host-lost || return 1
+    assert output_contains '--override host-lost --reason TEXT' || return 1
+    run_on_terminal host3 "$(printed_steps | sed 's/.*: etcd-agentctl/etcd-agentctl/; s/TEXT/gone/')" || return 1
     assert await_idle_cluster || return 1
     assert hashes_are_equal
 }

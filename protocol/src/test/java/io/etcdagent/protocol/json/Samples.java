@@ -1,6 +1,7 @@
 package io.etcdagent.protocol.json;
 
 import io.etcdagent.protocol.Action;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.Step;
@@ -51,9 +52,9 @@ final class Samples {
                     if (name.endsWith(CLASS_SUFFIX)) {
                         Class<?> type =
                                 Class.forName(PACKAGE + name.substring(0, name.length() - CLASS_SUFFIX.length()));
-                        // A step is sent only as a NextStep.
+                        // A step is sent only as a NextStep, and a backup's name as text.
                         if (type.isRecord()
-                                && !Set.of(Step.class, Action.class, Place.class)
+                                && !Set.of(Step.class, Action.class, Place.class, BackupName.class)
                                         .contains(type.getNestHost())) {
                             messages.add(type.asSubclass(Record.class));
                         }

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.cluster.network.ConnectionProbe;
 import io.etcdagent.daemon.cluster.network.LinkProbe;
 import io.etcdagent.daemon.cluster.network.OwnAddresses;
 import io.etcdagent.daemon.cluster.network.PeerDialer;
+import io.etcdagent.daemon.cluster.network.TrafficProbe;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
@@ -37,6 +38,7 @@ public record HealthPipeline(
         ConnectionProbe connections,
         OwnAddresses addresses,
         LinkProbe links,
+        TrafficProbe traffic,
         RecentEvents events,
         HealthMonitors monitors,
         PreflightMonitor preflight,
@@ -60,6 +62,7 @@ public record HealthPipeline(
                         host.time()),
                 new OwnAddresses(host.settings()::current, host.connections(), dialer, host.network(), host.time()),
                 new LinkProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
+                new TrafficProbe(host.newHttpClient(), host.time()),
                 new RecentEvents(host.unit()),
                 monitors,
                 reports.localChecks().preflight(),
@@ -83,7 +86,7 @@ public record HealthPipeline(
         // What is wrong with the members? Each source may use the findings of the earlier ones.
         view = monitors.divergence().apply(view);
         view = connections.apply(view, unit, onDemand);
-        view = links.apply(view, onDemand);
+        view = traffic.apply(links.apply(view, onDemand));
         view = events.apply(view, unit, disruption());
         view = view.withFindings(hostFindings(view));
         view = addresses.apply(probed.withCluster(monitors.findings().addReported(view)));

@@ -94,13 +94,20 @@ public final class SimulatedNetwork {
                         failedProbes + 2 * (Duration.ofNanos(scheduler.nanos()).toSeconds() / (connected ? 30 : 5));
                 samples.append("\netcd_network_peer_round_trip_time_seconds_count{To=\""
                         + peer.id().hex() + "\"} " + probes);
-            } else if (connected) {
-                samples.append("\netcd_network_active_peers{Local=\""
-                        + node.runningData().memberId().hex() + "\",Remote=\""
-                        + peer.id().hex() + "\"} 1");
+            }
+            // The counter of a link without traffic is left out, which shows no growth either.
+            if (findPeer(node, peer.id())
+                    .filter(sender -> isLeader(node) || isLeader(sender) || !sender.hasQuorum())
+                    .isPresent()) {
+                samples.append("\netcd_network_peer_received_bytes_total{From=\""
+                        + peer.id().hex() + "\"} " + scheduler.nanos());
             }
         }
         return samples.toString();
+    }
+
+    private static boolean isLeader(EtcdNode node) {
+        return node.leader().filter(leader -> leader.node() == node).isPresent();
     }
 
     void setLossRate(double rate) {

@@ -9,7 +9,6 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashMap;
-import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -51,9 +50,6 @@ public record EtcdMetrics(
     private static final String LOAD_SERIES = "process_cpu_seconds_total|go_memstats_(?:sys|heap_released)_bytes"
             + "|etcd_network_(?:active_peers|peer_round_trip_time_seconds_count)\\S*";
 
-    private static final Pattern ACTIVE_PEER =
-            Pattern.compile("etcd_network_active_peers[{].*Remote=\"([0-9a-f]{1,16})\"[}]");
-
     private static final Pattern PROBED_PEER =
             Pattern.compile("etcd_network_peer_round_trip_time_seconds_count[{]To=\"([0-9a-f]{1,16})\"[}]");
 
@@ -78,7 +74,6 @@ public record EtcdMetrics(
      *
      * @param slowRequests the requests that took etcd longer than 100 ms to execute
      * @param memoryBytes what Go has taken from the kernel. Excludes the database file, whose pages can be reclaimed
-     * @param activePeers the peers that etcd considers connected
      * @param inactivePeers how often etcd has probed each serving peer that it does not consider connected
      * @param failedRequests by method and status
      */
@@ -86,7 +81,6 @@ public record EtcdMetrics(
             double slowRequests,
             double cpuSeconds,
             double memoryBytes,
-            Set<MemberId> activePeers,
             Map<MemberId, Double> inactivePeers,
             Map<RequestFailure, Double> failedRequests) {}
 
@@ -162,7 +156,6 @@ public record EtcdMetrics(
                         sum(samples, "etcd_server_slow_apply_total"),
                         sum(samples, "process_cpu_seconds_total"),
                         sum(samples, "go_memstats_sys_bytes") - sum(samples, "go_memstats_heap_released_bytes"),
-                        activePeers(samples),
                         inactivePeers(samples, isServing),
                         failedRequests(samples)));
     }
@@ -187,26 +180,18 @@ public record EtcdMetrics(
         return failed;
     }
 
-    private static Set<MemberId> activePeers(Map<String, Double> samples) {
-        Set<MemberId> peers = new HashSet<>();
-        samples.forEach((name, value) -> {
-            Matcher peer = ACTIVE_PEER.matcher(name);
-            if (peer.matches() && value > 0) {
-                peers.add(MemberId.parse(peer.group(1)));
-            }
-        });
-        return Set.copyOf(peers);
-    }
-
     private static Map<MemberId, Double> inactivePeers(Map<String, Double> samples, Predicate<MemberId> isServing) {
         Map<MemberId, Double> peers = new HashMap<>();
         samples.forEach((name, probes) -> {
             Matcher peer = PROBED_PEER.matcher(name);
-            if (peer.matches() && isServing.test(MemberId.parse(peer.group(1)))) {
+            if (peer.matches()
+                    && isServing.test(MemberId.parse(peer.group(1)))
+                    && samples.entrySet().stream()
+                            .noneMatch(active -> active.getKey().endsWith("Remote=\"" + peer.group(1) + "\"}")
+                                    && active.getValue() > 0)) {
                 peers.put(MemberId.parse(peer.group(1)), probes);
             }
         });
-        peers.keySet().removeAll(activePeers(samples));
         return Map.copyOf(peers);
     }
 

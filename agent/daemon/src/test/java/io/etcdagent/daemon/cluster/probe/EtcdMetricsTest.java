@@ -15,7 +15,6 @@ import java.nio.charset.StandardCharsets;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
-import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -57,7 +56,7 @@ class EtcdMetricsTest {
                         new Quota(2L << 30),
                         OptionalDouble.of(1234),
                         false,
-                        new EtcdMetrics.Load(7, 0, 0, Set.of(), Map.of(), Map.of())),
+                        new EtcdMetrics.Load(7, 0, 0, Map.of(), Map.of())),
                 parse(PAGE, 5));
     }
 

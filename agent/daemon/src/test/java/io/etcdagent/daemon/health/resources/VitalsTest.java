@@ -13,7 +13,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalDouble;
-import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -56,7 +55,6 @@ class VitalsTest {
                         slowRequests,
                         cpuSeconds,
                         900,
-                        Set.of(),
                         inactivePeers,
                         Map.of(new RequestFailure("Put", "NotFound"), failedPuts))));
     }
