@@ -194,9 +194,21 @@ scenario_cause_is_unit_that_is_not_enabled() {
     ends_incident
 }
 
-# metalk8s#152: a machine is gone, and its successor has the same name at another address.
+scenario_cause_is_firewall_at_first_start() {
+    assert for_each_host reset_etcd_host || return 1
+    assert for_each_host reject_both_ports || return 1
+    assert for_each_host queue_etcd_start || return 1
+    assert for_each_host start_agent || return 1
+    shows_first_screen host1 '2380 in the firewalls' || return 1
+    assert output_lacks rebuild || return 1
+    assert for_each_host flush_firewall || return 1
+    ends_with_new_cluster
+}
+
+# metalk8s#152: a machine is gone, and its successor has the same name at another address. Runs last, because the address stays.
 scenario_cause_is_successor_at_new_address() {
     local old_address new_address=${all_addresses[-1]}
+    expected_down=(host3)
     old_address=$(host_address host3)
     assert make_leader host1 || return 1
     assert host_crash host3 || return 1
@@ -212,17 +224,6 @@ scenario_cause_is_successor_at_new_address() {
     run_on_terminal host3 "$(printed_steps | sed 's/.*: etcd-agentctl/etcd-agentctl/; s/TEXT/gone/')" || return 1
     assert await_idle_cluster || return 1
     assert hashes_are_equal
-}
-
-scenario_cause_is_firewall_at_first_start() {
-    assert for_each_host reset_etcd_host || return 1
-    assert for_each_host reject_both_ports || return 1
-    assert for_each_host queue_etcd_start || return 1
-    assert for_each_host start_agent || return 1
-    shows_first_screen host1 '2380 in the firewalls' || return 1
-    assert output_lacks rebuild || return 1
-    assert for_each_host flush_firewall || return 1
-    ends_with_new_cluster
 }
 
 # --- Fixtures --------------------------------------------------------------------------------------
