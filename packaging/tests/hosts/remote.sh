@@ -49,7 +49,7 @@ scenario_remote_command_through_list() {
         assert await_idle_cluster && assert verify_report "${cluster_hosts[@]}" && assert make_leader host1 || return 1
     expected_down=(host2)
     assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" restart --yes --settle 0 -- sh -c 'exit 3' && log "$output" && assert output_contains 'failed with exit status 3' &&
-        assert output_contains "--host $sudo_hosts -- sh -c 'exit 3'" && assert member_is_healthy host2
+        assert output_contains "--host $sudo_hosts --yes --settle 0 -- sh -c 'exit 3'" && assert member_is_healthy host2
 }
 
 scenario_remote_suggested_list_works() {
