@@ -148,7 +148,7 @@ public final class JoinOperation extends MemberReplacement {
                     "stopping etcd and switching the agent to cluster "
                             + target.clusterId().hex());
             if (!blocked) {
-                data.blockStart(run.id(), "The join  is replacing the data.");
+                data.blockStart(run.id(), "The join is replacing the data.");
             }
             lifecycle.stopEtcd();
             stoppedEtcd = !host.isEtcdDown();
@@ -324,7 +324,7 @@ public final class JoinOperation extends MemberReplacement {
         List<Path> oldDataPaths = memberData.findMovedAside(run.checkpoint());
         boolean restorable = joinPlan().unblockOnUndo() && oldDataPaths.isEmpty();
         if (!restorable) {
-            data.blockStart(run.id(), "The join  failed, so this host has no member.");
+            data.blockStart(run.id(), "The join failed, so this host has no member.");
             try {
                 lifecycle.stopEtcd();
             } catch (UnitException e) {
@@ -356,7 +356,7 @@ public final class JoinOperation extends MemberReplacement {
         if (!cluster.isListUnconfirmed() || isSuperseded(cluster)) {
             return Optional.empty();
         }
-        return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("The join  is waiting for a quorum in cluster "
+        return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("The join is waiting for a quorum in cluster "
                 + joinPlan().target().clusterId() + ".")));
     }
 

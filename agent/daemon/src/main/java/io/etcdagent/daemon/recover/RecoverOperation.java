@@ -238,7 +238,7 @@ public final class RecoverOperation extends MemberReplacement {
 
     private Notice describeSuspension(List<Member> downVoters) {
         String labels = Member.labels(downVoters);
-        return Notice.of("The recovery  is suspended while another voter is down: " + labels + ".")
+        return Notice.of("The recovery is suspended while another voter is down: " + labels + ".")
                 .withDetail("The dead member was removed, but etcd refuses to add the new one.")
                 .withDetail("The agent resumes the recovery once all other voters are healthy or removed.");
     }
@@ -273,7 +273,7 @@ public final class RecoverOperation extends MemberReplacement {
                 Notice.of("Recovery failed, and this host has no member.").withDetail(cause);
         try {
             DataDirectory data = memberData.directory();
-            stopAndBlockStart(data, "The recovery  failed, so this host has no member.");
+            stopAndBlockStart(data, "The recovery failed, so this host has no member.");
             data.deleteStaging();
         } catch (RetryLaterException | IOException e) {
             // A failing disk is a likely cause of the failure, so a cleanup error must not prevent the recovery from
@@ -343,7 +343,7 @@ public final class RecoverOperation extends MemberReplacement {
         if (cluster.isListUnconfirmed() && !isSuperseded(cluster)) {
             memberData.completeInstallation(run.checkpoint());
             // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("The recovery  is waiting for a quorum.")));
+            return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("The recovery is waiting for a quorum.")));
         }
         return checkSuspension(cluster);
     }
@@ -369,7 +369,7 @@ public final class RecoverOperation extends MemberReplacement {
             return Optional.of(new PendingWork.MemberUnhealthy(describeSuspension(downVoters)));
         } catch (CoordinationException e) {
             return Optional.of(new PendingWork.MemberUnhealthy(
-                    Notice.of("The recovery  cannot be resumed yet.").withDetail(e.getMessage())));
+                    Notice.of("The recovery cannot be resumed yet.").withDetail(e.getMessage())));
         }
     }
 
