@@ -43,17 +43,7 @@ class HealthSummaryTest {
         String hosts = IntStream.rangeClosed(1, plans.size())
                 .mapToObj(n -> "ssh://e" + n)
                 .collect(Collectors.joining(","));
-        Terminal terminal = new Terminal(
-                System.out,
-                System.err,
-                new BufferedReader(Reader.nullReader()),
-                false,
-                false,
-                false,
-                Optional.empty(),
-                Paragraph.UNLIMITED,
-                Paragraph.UNLIMITED);
-        EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", hosts), InstantSource.system());
+        EtcdAgentCtl ctl = new EtcdAgentCtl(newTerminal(), Map.of("ETCD_AGENTCTL_HOST", hosts), InstantSource.system());
         try {
             Map<AgentHost, HealthReport> reports = new LinkedHashMap<>();
             for (AgentHost host : ctl.hosts()) {
@@ -108,18 +98,8 @@ class HealthSummaryTest {
 
     @Test
     void merge_publishedWarning_isKeptOnlyForHostThatWasNotAsked() throws CommandException {
-        Terminal terminal = new Terminal(
-                System.out,
-                System.err,
-                new BufferedReader(Reader.nullReader()),
-                false,
-                false,
-                false,
-                Optional.empty(),
-                Paragraph.UNLIMITED,
-                Paragraph.UNLIMITED);
-        EtcdAgentCtl ctl =
-                new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", "ssh://e1,ssh://e2"), InstantSource.system());
+        EtcdAgentCtl ctl = new EtcdAgentCtl(
+                newTerminal(), Map.of("ETCD_AGENTCTL_HOST", "ssh://e1,ssh://e2"), InstantSource.system());
         try {
             Reason asked = Reason.of(DiagnosisId.DISK_FREE, "On e2.")
                     .withImpact(Reason.Impact.WARNING)
@@ -138,5 +118,18 @@ class HealthSummaryTest {
         } finally {
             ctl.close();
         }
+    }
+
+    private static Terminal newTerminal() {
+        return new Terminal(
+                System.out,
+                System.err,
+                new BufferedReader(Reader.nullReader()),
+                false,
+                false,
+                false,
+                Optional.empty(),
+                Paragraph.UNLIMITED,
+                Paragraph.UNLIMITED);
     }
 }
