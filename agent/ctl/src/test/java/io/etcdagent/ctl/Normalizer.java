@@ -145,6 +145,6 @@ final class Normalizer implements UnaryOperator<String> {
             }
             table.addRow((Object[]) row);
         }
-        return table.linesWithProse().stream().map(line -> indent + line + "\n").collect(Collectors.joining());
+        return table.wrappableLines().stream().map(line -> indent + line + "\n").collect(Collectors.joining());
     }
 }

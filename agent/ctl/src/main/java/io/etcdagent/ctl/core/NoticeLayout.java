@@ -94,7 +94,7 @@ public final class NoticeLayout {
                 table.addRow("", "Members whose data is given up: " + String.join(", ", gate.loss()));
             }
         }
-        return indent(table.linesWithProse());
+        return indent(table.wrappableLines());
     }
 
     /**

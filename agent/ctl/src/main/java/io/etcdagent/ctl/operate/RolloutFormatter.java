@@ -258,7 +258,7 @@ public final class RolloutFormatter {
                     formatElapsed(member, now),
                     detail.strip());
         }
-        return NoticeLayout.indent(table.linesWithProse());
+        return NoticeLayout.indent(table.wrappableLines());
     }
 
     /** Returns how long the member's operation took, or has taken so far. */

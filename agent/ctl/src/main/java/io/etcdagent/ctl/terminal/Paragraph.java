@@ -7,7 +7,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Breaks prose between words. A word or a command is never broken, so that it can be pasted: one that is too long gets a
+ * Wraps text at word boundaries. A word or a command is never broken, so that it can be pasted: one that is too long gets a
  * line of its own.
  */
 public final class Paragraph {
@@ -24,7 +24,7 @@ public final class Paragraph {
     /** A space before a word. Mere punctuation, with or without markers, stays with what precedes it. */
     private static final Pattern BREAK = Pattern.compile(" (?=\\S*[^\\s\\p{Punct}\\ufdd0-\\ufddf])");
 
-    /** The indentation of a line, and the columns of a table that precede its prose. */
+    /** The indentation of a line, and the columns of a table that precede its text. */
     private static final Pattern MARGIN = Pattern.compile("(.{0,38} {2})(?=\\S)");
 
     private static final Pattern QUOTED_COMMAND = Pattern.compile("(?<= )'(etcd|systemctl)[^']*'");

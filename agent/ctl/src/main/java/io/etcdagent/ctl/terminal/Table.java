@@ -26,11 +26,11 @@ public final class Table {
 
     /** Returns rows of data, which are never broken. */
     public List<String> lines() {
-        return linesWithProse().stream().map(Paragraph::keepTogether).toList();
+        return wrappableLines().stream().map(Paragraph::keepTogether).toList();
     }
 
     /** Returns rows whose last column is broken on a terminal. */
-    public List<String> linesWithProse() {
+    public List<String> wrappableLines() {
         List<Integer> widths = new ArrayList<>();
         for (List<String> row : rows) {
             for (int column = 0; column < row.size(); column++) {

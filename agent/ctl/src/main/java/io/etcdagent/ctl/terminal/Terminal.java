@@ -21,7 +21,7 @@ import java.util.stream.Stream;
  * @param interactive whether the user can respond to prompts
  * @param tty whether standard output is a terminal that supports redrawing
  * @param pipedInput the bytes of standard input, if that is a pipe or a file, which only one reader gets
- * @param outColumns the width at which prose on standard output is broken
+ * @param outColumns the width at which text on standard output is broken
  * @param errColumns the same for standard error
  */
 public record Terminal(
@@ -90,7 +90,7 @@ public record Terminal(
         return child.inheritIO();
     }
 
-    /** Prints prose, which is broken between words on a terminal. */
+    /** Prints text, which is broken between words on a terminal. */
     public void print(List<String> lines) {
         printData(Paragraph.wrap(lines, outColumns));
     }

@@ -27,7 +27,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds the lost link that keeps a voter from serving, or from being seen, although a third voter hears from both of its ends.
+ * Detects a partial network partition: two voters cannot reach each other, although a third receives traffic from both.
  *
  * <p>The evidence is how many bytes each etcd has received from its peers. A leader and its followers talk all the time, and a member
  * without a leader keeps asking for votes. etcd's list of active peers would not do: etcd 3.6 keeps a dead host in it for minutes.
@@ -95,15 +95,15 @@ public final class TrafficProbe {
                         ends.stream().map(end -> end.member().id()).toList();
                 long silent =
                         ends.stream().filter(end -> end.status().isEmpty()).count();
-                long deaf = link.stream()
+                long notReceiving = link.stream()
                         .filter(end -> senders.containsKey(end) && Collections.disjoint(senders.get(end), link))
                         .count();
                 // Followers exchange nothing, so that their link shows only to a host at one of its ends.
                 boolean used =
                         ends.stream().anyMatch(end -> silent == 0 ? end.isLeader() : cluster.isLocal(end.member()));
                 if (used
-                        && deaf > 0
-                        && deaf + silent == 2
+                        && notReceiving > 0
+                        && notReceiving + silent == 2
                         && senders.values().stream().anyMatch(heard -> heard.containsAll(link))) {
                     lost.add(Finding.of(
                             Symptom.DISCONNECTED, link.get(0), List.of(link.get(1)), new Detail.ReportingEnds(1)));
