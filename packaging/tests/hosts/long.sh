@@ -11,7 +11,7 @@ scenario_rollout_pauses_on_start_failure() {
     # The preflight passes, because the invalid setting is added after etcd has stopped.
     assert run_after_next_stop "$follower" "echo ETCD_SNAPSHOT_COUNT=banana >>$(settings_file)" || return 1
     assert exits_with 1 ctl "$leader" rolling-restart -y --reason 'broken settings' && assert output_contains 'was paused automatically' &&
-        assert output_contains unit-active && assert output_contains 'the cause is in its settings' && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused || return 1
+        assert output_contains unit-active && assert output_contains "etcd on $follower has rejected its settings" && assert output_contains 'etcd-agentctl rollout resume' && assert rollout_is "$leader" paused || return 1
     assert grep -qi "on $follower.*: etcd-agentctl health" <<<"$output" || fail "$output" || return 1
     alerts_fire EtcdOperationFailed EtcdNodeUnavailable || return 1
     # The rollout is stored in etcd, so it omits log excerpts. Only the member's local agent shows them.
@@ -153,7 +153,7 @@ scenario_incompatible_version_blocks_start() {
     assert on_host host3 cp /usr/bin/etcd /opt/incompatible/old || return 1
     assert exits_with 1 ctl host3 restart -- install /opt/incompatible/etcd /usr/bin/etcd || return 1
     log "$output"
-    assert output_contains 'host3 is still down.' || return 1
+    assert output_contains 'host3 is still down: ' || return 1
     assert output_contains 'Install etcd 3.4 or 3.5 as /usr/bin/etcd' || return 1
     assert exits_with 3 on_host host3 systemctl is-active etcd || return 1
     assert on_host host3 install /opt/incompatible/old /usr/bin/etcd || return 1
