@@ -13,7 +13,6 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
-import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.core.Utf8Input;
 import io.etcdagent.ctl.health.DiagnoseCommand;
@@ -418,15 +417,16 @@ public final class Main {
                 ctl.selectResponding();
             }
             return command.run(ctl);
-        } catch (CommandException.AgentFailed e) {
-            return ctl.report(toFailure(e.failure(), command, ctl.steps(e.host())));
         } catch (CommandException e) {
-            if (e.exitCode() == ExitCode.USAGE && e.notice().next().isEmpty()) {
-                return ctl.report(usageError(e.notice(), commandLine));
+            Failure failure = e.failure();
+            if (failure.exitCode() == ExitCode.USAGE
+                    && failure.response() == null
+                    && failure.notice().next().isEmpty()) {
+                return ctl.report(usageError(failure.notice(), commandLine));
             }
-            return e.exitCode() == ExitCode.OK ? ExitCode.OK : ctl.report(Failure.of(e));
+            return failure.exitCode() == ExitCode.OK ? ExitCode.OK : reportWithRetryStep(failure);
         } catch (AgentException e) {
-            return ctl.report(toFailure(e, command, ctl.steps()));
+            return reportWithRetryStep(Failure.of(e, ctl.steps()));
         } catch (InvalidPathException e) {
             return ctl.report(usageError(Notice.of(String.valueOf(e.getMessage())), commandLine));
         } catch (Exception e) {
@@ -509,11 +509,8 @@ public final class Main {
         return typedRest.equals(meantRest) || typedRest.equals(meant) || typed.equals(meantRest);
     }
 
-    private Failure toFailure(AgentException e, Subcommand command, RemoteSteps steps) {
-        Failure failure = Failure.of(e, steps);
-        Notice notice = failure.notice()
-                .withNext(steps.apply(command.nextStep(e).stream().toList()));
-        return failure.withNotice(ctl.withRetryStep(notice, failure.gates()));
+    private ExitCode reportWithRetryStep(Failure failure) {
+        return ctl.report(failure.withNotice(ctl.withRetryStep(failure.notice(), failure.gates())));
     }
 
     private static Failure usageError(Notice notice, CommandLine commandLine) {

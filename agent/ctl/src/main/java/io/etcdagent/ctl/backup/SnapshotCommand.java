@@ -6,6 +6,7 @@ import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Utf8Input;
 import io.etcdagent.ctl.terminal.ProgressLine;
@@ -23,7 +24,6 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -76,6 +76,10 @@ public final class SnapshotCommand implements ClusterCommand {
         try (Download download = ctl.agent().snapshot(from, EtcdAgentCtl.IDLE_TIMEOUT);
                 ProgressLine progress = new ProgressLine(ctl.terminal())) {
             result = target.save(download, progress.trackTransfer(download.contentLength()));
+        } catch (AgentProblemException e) {
+            Failure failure = Failure.of(e, ctl.steps());
+            Notice notice = failure.notice().withNext(ctl.steps().apply(suggestOtherSource(e)));
+            throw new CommandException(failure.withNotice(notice), e);
         } catch (IOException e) {
             throw new CommandException(
                     ExitCode.FAILED, Notice.of("No snapshot was saved.").withDetail(String.valueOf(e.getMessage())), e);
@@ -117,16 +121,15 @@ public final class SnapshotCommand implements ClusterCommand {
         };
     }
 
-    @Override
-    public Optional<NextStep> nextStep(AgentException failure) {
-        if (failure instanceof AgentProblemException && !from.isEmpty()) {
-            return Optional.of(NextStep.here("To list the members", Show.MEMBERS));
+    private List<NextStep> suggestOtherSource(AgentProblemException failure) {
+        if (!from.isEmpty()) {
+            return List.of(NextStep.here("To list the members", Show.MEMBERS));
         }
-        return failure instanceof AgentProblemException problem
-                        && problem.kind() == AgentProblemException.Kind.UNAVAILABLE
-                ? Optional.of(NextStep.here(
-                        "To save a snapshot of another member",
-                        Call.of(Call.Kind.SNAPSHOT, "--from", "MEMBER", "FILE")))
-                : Optional.empty();
+        return failure.kind() == AgentProblemException.Kind.UNAVAILABLE
+                ? List.of(
+                        NextStep.here(
+                                "To save a snapshot of another member",
+                                Call.of(Call.Kind.SNAPSHOT, "--from", "MEMBER", "FILE")))
+                : List.of();
     }
 }

@@ -1,36 +1,29 @@
 package io.etcdagent.ctl.core;
 
-import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.client.AgentException;
 import java.nio.file.AccessDeniedException;
-import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Thrown to end a command with an exit code and a notice. The notice is not printed if the code is {@link ExitCode#OK}.
+ * Thrown to end a command with a {@link Failure}. It is not printed if its code is {@link ExitCode#OK}.
  */
-public sealed class CommandException extends Exception {
+public final class CommandException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    private final ExitCode exitCode;
-    private final transient Notice notice;
-    private final transient List<GateView> gates;
+    private final transient Failure failure;
 
     public CommandException(ExitCode exitCode, Notice notice) {
-        this(exitCode, notice, List.of(), null);
+        this(Failure.of(exitCode, notice), null);
     }
 
     public CommandException(ExitCode exitCode, Notice notice, Throwable cause) {
-        this(exitCode, notice, List.of(), cause);
+        this(Failure.of(exitCode, notice), cause);
     }
 
-    private CommandException(ExitCode exitCode, Notice notice, List<GateView> gates, @Nullable Throwable cause) {
-        super(notice.text(), cause);
-        this.exitCode = exitCode;
-        this.notice = notice;
-        this.gates = gates;
+    public CommandException(Failure failure, @Nullable Throwable cause) {
+        super(failure.notice().text(), cause);
+        this.failure = failure;
     }
 
     /** Returns an exception for an invalid argument or an invalid combination of options. */
@@ -38,8 +31,8 @@ public sealed class CommandException extends Exception {
         return new CommandException(ExitCode.USAGE, Notice.of(message));
     }
 
-    public static CommandException refused(Notice notice, List<GateView> gates) {
-        return new CommandException(ExitCode.REFUSED, notice, gates, null);
+    public static CommandException refused(Notice notice) {
+        return new CommandException(ExitCode.REFUSED, notice);
     }
 
     /** Returns an exception for a file that the current user may not read. */
@@ -51,37 +44,7 @@ public sealed class CommandException extends Exception {
                 cause);
     }
 
-    /** The failure of one of several agents. It is reported like that of a single one, with the steps for its host. */
-    public static final class AgentFailed extends CommandException {
-        private static final long serialVersionUID = 1;
-
-        private final transient AgentHost host;
-        private final AgentException failure;
-
-        public AgentFailed(AgentHost host, AgentException failure) {
-            super(ExitCode.FAILED, Notice.of(String.valueOf(failure.getMessage())), failure);
-            this.host = host;
-            this.failure = failure;
-        }
-
-        public AgentHost host() {
-            return host;
-        }
-
-        public AgentException failure() {
-            return failure;
-        }
-    }
-
-    public ExitCode exitCode() {
-        return exitCode;
-    }
-
-    public Notice notice() {
-        return notice;
-    }
-
-    public List<GateView> gates() {
-        return gates;
+    public Failure failure() {
+        return failure;
     }
 }

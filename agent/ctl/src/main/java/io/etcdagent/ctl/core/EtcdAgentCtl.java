@@ -305,6 +305,11 @@ public final class EtcdAgentCtl {
         return failure;
     }
 
+    /** Returns the exception that ends the command because of one host of a list, with the steps for that host. */
+    public CommandException toException(AgentHost host, AgentException failure) {
+        return new CommandException(Failure.of(failure, steps(host)), failure);
+    }
+
     /** Returns the problem's notice, or creates one from its detail message. */
     public static Notice toNotice(Problem problem) {
         Notice notice = problem.notice();

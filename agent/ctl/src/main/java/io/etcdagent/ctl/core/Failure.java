@@ -39,10 +39,6 @@ public record Failure(
         return new Failure(exitCode, notice, List.of(), null);
     }
 
-    public static Failure of(CommandException e) {
-        return new Failure(e.exitCode(), e.notice(), e.gates(), null);
-    }
-
     /** Returns the failure of a request to the origin of {@code steps}. */
     public static Failure of(AgentException e, RemoteSteps steps) {
         if (e instanceof AgentProblemException problem) {

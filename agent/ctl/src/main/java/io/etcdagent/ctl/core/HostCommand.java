@@ -25,7 +25,7 @@ public interface HostCommand extends Subcommand {
             } catch (AgentException e) {
                 code = ctl.report(host, Failure.of(e, ctl.steps(host)));
             } catch (CommandException e) {
-                code = ctl.report(host, Failure.of(e));
+                code = ctl.report(host, e.failure());
             }
             first = first == ExitCode.OK ? code : first;
         }

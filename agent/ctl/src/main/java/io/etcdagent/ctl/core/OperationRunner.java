@@ -71,7 +71,7 @@ public final class OperationRunner {
             } catch (AgentException e) {
                 results.add(reportNotStarted(ctl, host, Failure.of(e, ctl.steps(host))));
             } catch (CommandException e) {
-                results.add(reportNotStarted(ctl, host, Failure.of(e)));
+                results.add(reportNotStarted(ctl, host, e.failure()));
             }
         }
         for (Map.Entry<AgentHost, OperationView> entry : running.entrySet()) {
@@ -82,7 +82,7 @@ public final class OperationRunner {
                 runner.printResult(result);
                 results.add(ExitCode.of(result.state()));
             } catch (AgentException e) {
-                throw new CommandException.AgentFailed(entry.getKey(), e);
+                throw ctl.toException(entry.getKey(), e);
             }
         }
         return results.size() == 1 ? results.iterator().next() : ExitCode.FAILED;

@@ -1,9 +1,7 @@
 package io.etcdagent.ctl.core;
 
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
-import java.util.Optional;
 
 /** An executable command. picocli injects its options into its fields. */
 public interface Subcommand {
@@ -13,10 +11,5 @@ public interface Subcommand {
     /** Returns whether the result is the same on every member, so that the first agent of a list that responds will do. */
     default boolean worksOnAnyMember() {
         return false;
-    }
-
-    /** Returns a command-specific suggestion to print after the given failure. */
-    default Optional<NextStep> nextStep(AgentException failure) {
-        return Optional.empty();
     }
 }

@@ -88,7 +88,7 @@ record RequestLookup(EtcdAgentCtl ctl, Map<AgentHost, Timeline.Source> sources) 
         try {
             new OperationRunner(ctl, host).printInFull(operation, latest);
         } catch (AgentException e) {
-            throw new CommandException.AgentFailed(host, e);
+            throw ctl.toException(host, e);
         }
     }
 
@@ -149,7 +149,7 @@ record RequestLookup(EtcdAgentCtl ctl, Map<AgentHost, Timeline.Source> sources) 
         for (Map.Entry<AgentHost, AgentException> failure : failures.entrySet()) {
             if (!(failure.getValue() instanceof AgentProblemException problem
                     && problem.problem().status() == HttpURLConnection.HTTP_NOT_FOUND)) {
-                throw new CommandException.AgentFailed(failure.getKey(), failure.getValue());
+                throw ctl.toException(failure.getKey(), failure.getValue());
             }
         }
         return answers;

@@ -54,7 +54,7 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
             // The gates explain it better.
             return Optional.empty();
         } catch (AgentException e) {
-            throw new CommandException.AgentFailed(host, e);
+            throw ctl.toException(host, e);
         }
     }
 
@@ -67,7 +67,7 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
         try {
             return query.send(host);
         } catch (AgentException e) {
-            throw new CommandException.AgentFailed(host, e);
+            throw ctl.toException(host, e);
         }
     }
 
@@ -89,7 +89,7 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
                     : change(request, patience);
         } catch (AgentException e) {
             if (request.dryRun()) {
-                throw new CommandException.AgentFailed(host, e);
+                throw ctl.toException(host, e);
             }
             Notice notice = Notice.of(node.memberName() + " may still be stopped.")
                     .withDetail(String.valueOf(e.getMessage()))
@@ -142,7 +142,7 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
             }
             return file;
         } catch (AgentException e) {
-            throw new CommandException.AgentFailed(host, e);
+            throw ctl.toException(host, e);
         } finally {
             interruption.setDelaysExit(true);
         }

@@ -69,7 +69,7 @@ public final class RebuildScreen implements Operator {
     public ClusterRebuild connect() throws CommandException, InterruptedException {
         Survey survey = Survey.of(hosts);
         if (survey.reports().isEmpty()) {
-            survey.requireAll();
+            survey.requireAll(ctl);
         }
         List<Host> remoteHosts = hosts.stream()
                 .<Host>map(host -> new RemoteHost(ctl, host, survey))

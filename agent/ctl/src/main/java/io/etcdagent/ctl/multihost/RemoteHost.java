@@ -64,7 +64,7 @@ final class RemoteHost implements Host {
         } catch (AgentException e) {
             throw translate(e);
         } catch (CommandException e) {
-            Notice cause = e.notice();
+            Notice cause = e.failure().notice();
             Notice notice = new Notice("The file was not copied to " + name() + ".", causesOf(cause), cause.next());
             throw new HostException(new Obstacle(this, notice, List.of()), false);
         }
@@ -113,7 +113,9 @@ final class RemoteHost implements Host {
                     new Obstacle(this, Notice.of(name() + " has refused the request."), e.gates()), false);
         }
         Notice cause =
-                failure instanceof CommandException e ? e.notice() : Notice.of(String.valueOf(failure.getMessage()));
+                failure instanceof CommandException e
+                        ? e.failure().notice()
+                        : Notice.of(String.valueOf(failure.getMessage()));
         List<String> details = causesOf(cause);
         if (failure instanceof AgentProtocolException
                 || (failure instanceof AgentProblemException e

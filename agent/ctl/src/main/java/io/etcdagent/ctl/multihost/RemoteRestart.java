@@ -94,7 +94,7 @@ final class RemoteRestart implements ClusterRestart.Login {
                     .withDetail("The input cannot be repeated for each host: the limit is "
                             + FileSize.format(RepeatedInput.MAX_BYTES) + ".")
                     .withNext(NextStep.manual("Provide it on each host instead, as in -- sh -c 'COMMAND <FILE'"));
-            throw CommandException.refused(notice, List.of());
+            throw CommandException.refused(notice);
         }
     }
 
@@ -117,7 +117,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         Notice refusal = Notice.of(task.name() + " refused because of " + host.name() + ". Nothing was stopped.");
         if (!process.waitFor(CHECK_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             process.destroy();
-            throw CommandException.refused(refusal.withDetail("The dry run there timed out."), List.of());
+            throw CommandException.refused(refusal.withDetail("The dry run there timed out."));
         }
         int status = process.exitValue();
         if (status == ExitCode.OK.code() || status == ExitCode.REFUSED.code()) {
@@ -134,7 +134,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         } else if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
             refusal = refusal.withDetail("Log in as root, or as a user who may run 'sudo etcd-agentctl restart'.");
         }
-        throw CommandException.refused(refusal, List.of());
+        throw CommandException.refused(refusal);
     }
 
     /**

@@ -65,7 +65,7 @@ public final class RestartScreen implements Console {
             throws AgentException, CommandException, IOException, InterruptedException {
         requireUsable(ctl.host());
         boolean asks = task.reboot() && needsPrompt(confirmed);
-        List<ConnectedAgent> agents = connect(Survey.ofOneCluster(ctl.hosts()));
+        List<ConnectedAgent> agents = connect(Survey.ofOneCluster(ctl));
         RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
         remote.checkHosts();
         if (task.options().dryRun()) {
@@ -102,7 +102,7 @@ public final class RestartScreen implements Console {
             throws AgentException, CommandException, IOException, InterruptedException {
         requireSshHosts();
         boolean asks = needsPrompt(confirmed);
-        Survey survey = Survey.ofOneCluster(ctl.hosts());
+        Survey survey = Survey.ofOneCluster(ctl);
         requireAllOutdated(survey);
         List<ConnectedAgent> agents = connect(survey);
         RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
@@ -137,10 +137,8 @@ public final class RestartScreen implements Console {
     private ExitCode run(ClusterRestart restart) throws IOException, InterruptedException {
         try {
             return task.isUpgrade() ? new ClusterUpgrade(task, restart, this).run() : restart.run();
-        } catch (CommandException.AgentFailed e) {
-            return ctl.report(Failure.of(e.failure(), ctl.steps(e.host())));
         } catch (CommandException e) {
-            return ctl.report(Failure.of(e));
+            return ctl.report(e.failure());
         }
     }
 
@@ -153,8 +151,7 @@ public final class RestartScreen implements Console {
             throw CommandException.refused(
                     Notice.of("Upgrade refused. Nothing was stopped.")
                             .withNext(NextStep.manual("Add " + Place.joinNames(unlisted)
-                                    + " to --host, because an upgrade is for all members")),
-                    List.of());
+                                    + " to --host, because an upgrade is for all members")));
         }
     }
 
@@ -268,7 +265,7 @@ public final class RestartScreen implements Console {
         });
         List<GateView> gates = List.copyOf(findings.values());
         Notice notice = Notice.of(task.name() + " refused. Nothing was stopped.");
-        ctl.report(Failure.of(CommandException.refused(ctl.withRetryStep(notice, gates), gates)));
+        ctl.report(new Failure(ExitCode.REFUSED, ctl.withRetryStep(notice, gates), gates, null));
     }
 
     private boolean confirm(List<Agent> order) throws IOException {

@@ -100,23 +100,22 @@ public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentE
     }
 
     /** Throws the first failure, if any, as one of the host that has it. */
-    void requireAll() throws CommandException {
+    void requireAll(EtcdAgentCtl ctl) throws CommandException {
         for (Map.Entry<AgentHost, AgentException> failure : failures.entrySet()) {
-            throw new CommandException.AgentFailed(failure.getKey(), failure.getValue());
+            throw ctl.toException(failure.getKey(), failure.getValue());
         }
     }
 
     /** Surveys the hosts of a list that is to be worked through. Refuses unless all respond, as distinct members of one cluster. */
-    public static Survey ofOneCluster(List<AgentHost> hosts) throws CommandException, InterruptedException {
-        Survey survey = of(hosts);
-        survey.requireAll();
+    public static Survey ofOneCluster(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
+        Survey survey = of(ctl.hosts());
+        survey.requireAll(ctl);
         List<String> ids = survey.memberIds();
         boolean mixed = survey.hostsByCluster().size() > 1;
         if (mixed || Set.copyOf(ids).size() < ids.size()) {
             throw CommandException.refused(
                     Notice.of("The list in --host is refused. Nothing was stopped.")
-                            .withDetail(mixed ? survey.describeClusters() : "Two of the hosts have the same member."),
-                    List.of());
+                            .withDetail(mixed ? survey.describeClusters() : "Two of the hosts have the same member."));
         }
         return survey;
     }

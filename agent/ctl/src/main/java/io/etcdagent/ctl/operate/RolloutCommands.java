@@ -322,7 +322,7 @@ public final class RolloutCommands {
             EtcdAgentCtl ctl, RolloutKind kind, OperationRequest request, boolean confirmed)
             throws AgentException, CommandException, IOException, InterruptedException {
         RolloutRequest rollout = toRollout(kind, request);
-        Survey survey = Survey.ofOneCluster(ctl.hosts());
+        Survey survey = Survey.ofOneCluster(ctl);
         List<String> listed = survey.reports().values().stream()
                 .map(report -> Objects.requireNonNullElse(
                         report.node().memberId(), report.node().memberName()))

@@ -49,7 +49,7 @@ class EventFollowerTest {
                 CommandException.class,
                 () -> follower.follow(terminal, () -> Notice.of("Interrupted."), rollout -> {}));
 
-        assertEquals(ExitCode.UNREACHABLE, e.exitCode());
+        assertEquals(ExitCode.UNREACHABLE, e.failure().exitCode());
         assertEquals(1, statusMessages.size(), statusMessages.toString());
     }
 }

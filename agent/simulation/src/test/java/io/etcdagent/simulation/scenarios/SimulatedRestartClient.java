@@ -247,8 +247,8 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                 try {
                     result = Optional.of(main.call());
                 } catch (CommandException e) {
-                    show(e.notice().text());
-                    result = Optional.of(e.exitCode());
+                    show(e.failure().notice().text());
+                    result = Optional.of(e.failure().exitCode());
                 } catch (Exception e) {
                     throw new IllegalStateException(e);
                 }
