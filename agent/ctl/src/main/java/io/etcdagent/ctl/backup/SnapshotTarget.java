@@ -3,12 +3,10 @@ package io.etcdagent.ctl.backup;
 import static io.etcdagent.ctl.core.CommandException.usage;
 
 import io.etcdagent.ctl.core.CommandException;
-import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.InterruptHook;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.SavedSnapshot;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentException;
@@ -73,11 +71,9 @@ public final class SnapshotTarget {
             if (Files.exists(directory)) {
                 throw usage(directory + " is not a directory.");
             }
-            throw new CommandException(
-                    ExitCode.USAGE,
-                    Notice.of("The directory " + directory + " does not exist.")
-                            .withNext(NextStep.forCaller(
-                                    "To create it", "mkdir " + ShellWords.quote(directory.toString()))));
+            throw usage(
+                    "The directory " + directory + " does not exist.",
+                    NextStep.forCaller("To create it", "mkdir " + ShellWords.quote(directory)));
         }
         Optional<Path> unsafePath = etcdUser.isEmpty() ? Optional.empty() : findRedirectable(directory, etcdUser.get());
         if (unsafePath.isPresent()) {

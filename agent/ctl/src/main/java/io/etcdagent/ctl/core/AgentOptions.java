@@ -173,24 +173,18 @@ public final class AgentOptions {
      */
     public void requireExplicitHosts() throws CommandException {
         if (usesHostVariable()) {
-            throw new CommandException(
-                    ExitCode.USAGE,
-                    Notice.of(HOST_VARIABLE
-                                    + " is set, so it is unclear where the command should run. Nothing was stopped.")
-                            .withNext(
-                                    NextStep.manual(
-                                            "Name the hosts with --host, or unset the variable to restart this host's member")));
+            throw usage(
+                    HOST_VARIABLE + " is set, so it is unclear where the command should run. Nothing was stopped.",
+                    NextStep.manual("Name the hosts with --host, or unset the variable to restart this host's member"));
         }
     }
 
     private static void requireNotWorldReadable(Path key) throws CommandException {
         try {
             if (Files.getPosixFilePermissions(key).contains(PosixFilePermission.OTHERS_READ)) {
-                throw new CommandException(
-                        ExitCode.USAGE,
-                        Notice.of("The private key " + key + " is world-readable.")
-                                .withNext(NextStep.forCaller(
-                                        "To protect it", "chmod o= " + ShellWords.quote(key.toString()))));
+                throw usage(
+                        "The private key " + key + " is world-readable.",
+                        NextStep.forCaller("To protect it", "chmod o= " + ShellWords.quote(key)));
             }
         } catch (IOException | UnsupportedOperationException ignored) {
             // The key was just read successfully, so the file system probably does not support POSIX permissions.

@@ -1,7 +1,9 @@
 package io.etcdagent.ctl.core;
 
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.nio.file.AccessDeniedException;
+import java.util.List;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -27,8 +29,8 @@ public final class CommandException extends Exception {
     }
 
     /** Returns an exception for an invalid argument or an invalid combination of options. */
-    public static CommandException usage(String message) {
-        return new CommandException(ExitCode.USAGE, Notice.of(message));
+    public static CommandException usage(String message, NextStep... next) {
+        return new CommandException(ExitCode.USAGE, Notice.of(message).withNext(List.of(next)));
     }
 
     public static CommandException refused(Notice notice) {

@@ -191,15 +191,11 @@ public final class EtcdAgentCtl {
      */
     private void requireOneHost() throws CommandException {
         if (hosts().size() > 1) {
-            Notice notice = Notice.of("This command acts on one member, so name only that member's host.")
-                    .withNext(NextStep.forCaller(
-                            "Replace HOST with one of "
-                                    + AgentHost.joinAddresses(hosts()).replace(",", ", "),
-                            commandLine()
-                                    .withoutConsent()
-                                    .setOption("--host", "HOST")
-                                    .toString()));
-            throw new CommandException(ExitCode.USAGE, notice);
+            String addresses = AgentHost.joinAddresses(hosts()).replace(",", ", ");
+            FollowUpCommand command = commandLine().withoutConsent().setOption("--host", "HOST");
+            throw CommandException.usage(
+                    "This command acts on one member, so name only that member's host.",
+                    NextStep.forCaller("Replace HOST with one of " + addresses, command.toString()));
         }
     }
 

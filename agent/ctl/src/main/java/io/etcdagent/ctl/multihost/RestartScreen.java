@@ -216,10 +216,8 @@ public final class RestartScreen implements Console {
                 .collect(Collectors.joining(","));
         FollowUpCommand command =
                 ctl.commandLine().removeOption("--socket").setOption("--host", list.isEmpty() ? "HOSTS" : list);
-        throw new CommandException(
-                ExitCode.USAGE,
-                Notice.of(describeNeedForLogin())
-                        .withNext(NextStep.forCaller("Where you can log in to all hosts", command.toString())));
+        throw CommandException.usage(
+                describeNeedForLogin(), NextStep.forCaller("Where you can log in to all hosts", command.toString()));
     }
 
     /** Returns the host of each member as its agent calls it, or else the member's name. */
