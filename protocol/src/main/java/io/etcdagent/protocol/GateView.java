@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.soabase.recordbuilder.core.RecordBuilder;
 import java.util.Collection;
 import java.util.List;
 import org.jspecify.annotations.Nullable;
@@ -21,6 +22,8 @@ import org.jspecify.annotations.Nullable;
  * @param skipped true if the gate passed although all or part of its check was not possible, and otherwise null
  */
 @Json
+@RecordBuilder
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false)
 public record GateView(
         String name,
         boolean hard,
@@ -32,7 +35,8 @@ public record GateView(
         @Nullable RetryOption retryWith,
         @Nullable String causedBy,
         @Nullable List<String> loss,
-        @Nullable Boolean skipped) {
+        @Nullable Boolean skipped)
+        implements GateViewBuilder.With {
     /** Creates a result without next steps, a retry option or a cause. */
     public GateView(
             GateId id, boolean hard, boolean passed, String evidence, @Nullable String remedy, boolean overridden) {
@@ -49,44 +53,17 @@ public record GateView(
         return new GateView(id.wireName(), true, false, evidence, null, List.of(next), false, null, null, null, null);
     }
 
-    public GateView withEvidence(String text) {
-        return new GateView(name, hard, passed, text, remedy, next, overridden, retryWith, causedBy, loss, skipped);
-    }
-
-    public GateView withRemedy(String advice) {
-        return new GateView(name, hard, passed, evidence, advice, next, overridden, retryWith, causedBy, loss, skipped);
-    }
-
-    public GateView withNext(List<NextStep> steps) {
-        return new GateView(
-                name, hard, passed, evidence, remedy, steps, overridden, retryWith, causedBy, loss, skipped);
-    }
-
     public GateView withCause(GateId cause) {
-        return new GateView(
-                name, hard, passed, evidence, remedy, next, overridden, retryWith, cause.wireName(), loss, skipped);
+        return withCausedBy(cause.wireName());
     }
 
-    public GateView withoutCause() {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, retryWith, null, loss, skipped);
-    }
-
-    public GateView withoutRetry() {
-        return new GateView(name, hard, passed, evidence, remedy, next, overridden, null, causedBy, loss, skipped);
-    }
-
+    /** Returns a copy that has the field only if it is true. */
     public GateView withSkipped(boolean value) {
-        return new GateView(
-                name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, loss, value ? true : null);
+        return withSkipped(value ? Boolean.TRUE : null);
     }
 
     public boolean wasSkipped() {
         return Boolean.TRUE.equals(skipped);
-    }
-
-    public GateView withLoss(List<String> members) {
-        return new GateView(
-                name, hard, passed, evidence, remedy, next, overridden, retryWith, causedBy, members, skipped);
     }
 
     /** Returns the result for a request that can override only the named gates. Any other failure is hard for it. */

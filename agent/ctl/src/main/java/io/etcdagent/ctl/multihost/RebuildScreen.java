@@ -309,18 +309,9 @@ public final class RebuildScreen implements Operator {
         if (request.acceptLoss() == null && !request.dryRun() && terminal.interactive()) {
             return ctl.reportNotConfirmed();
         }
-        GateView gate = new GateView(
-                GateId.LOSS_ACCEPTED.wireName(),
-                true,
-                false,
-                "",
-                null,
-                List.of(),
-                false,
-                RetryOption.ACCEPT_LOSS,
-                null,
-                plan.loss(),
-                null);
+        GateView gate = GateView.fail(GateId.LOSS_ACCEPTED, "")
+                .withRetryWith(RetryOption.ACCEPT_LOSS)
+                .withLoss(plan.loss());
         Notice notice = Notice.of((request.dryRun() ? "Dry run: the " : "The ") + noun
                 + " can proceed only if you accept the loss." + UNCHANGED);
         Notice refusal = ctl.withRetryStep(notice, List.of(gate));

@@ -384,7 +384,7 @@ public record Rollout(
                 member.startedAt(),
                 member.endedAt(),
                 member.gates().stream()
-                        .map(gate -> gate.withNext(List.of()).withoutRetry())
+                        .map(gate -> gate.withNext(List.of()).withRetryWith(null))
                         .toList(),
                 member.dbSize(),
                 notice);

@@ -431,7 +431,7 @@ final class RolloutPlanner {
                                 new Operate(OperationRequest.of(OperationKind.RESTART)
                                         .withAllowOutage(true)))));
         return Rollout.restrictOverrides(gates).stream()
-                .map(gate -> gate.hard() ? gate.withoutRetry() : gate)
+                .map(gate -> gate.hard() ? gate.withRetryWith(null) : gate)
                 .map(gate -> needsOutage && !gate.passed() ? gate.withNext(steps) : gate)
                 .toList();
     }

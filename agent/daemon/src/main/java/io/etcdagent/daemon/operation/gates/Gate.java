@@ -40,7 +40,7 @@ public record Gate<C>(GateId id, boolean hard, Function<C, GateResult> evaluator
     /** Clears each result's cause unless the gate named as the cause also failed. */
     public static List<GateView> pruneCauses(List<GateView> results) {
         return results.stream()
-                .map(gate -> results.stream().anyMatch(gate::isCausedBy) ? gate : gate.withoutCause())
+                .map(gate -> results.stream().anyMatch(gate::isCausedBy) ? gate : gate.withCausedBy(null))
                 .toList();
     }
 
