@@ -20,12 +20,7 @@ import org.jspecify.annotations.Nullable;
  */
 @Json
 @RecordBuilder
-@RecordBuilder.Options(
-        defaultNotNull = true,
-        addStaticBuilder = false,
-        enableGetters = false,
-        enableWither = false,
-        publicBuilderConstructors = true)
+@RecordBuilder.Options(defaultNotNull = true, addStaticBuilder = false, enableGetters = false, enableWither = false)
 public record RolloutView(
         String id,
         RolloutKind kind,
@@ -46,6 +41,11 @@ public record RolloutView(
         List<RolloutMemberView> members,
         long revision,
         @Nullable Notice notice) {
+
+    /** Uses the text of the notice as the message, so that the two never differ. */
+    public RolloutView {
+        message = notice == null ? message : notice.text();
+    }
 
     /**
      * Returns whether the rollout is finished or paused and no member is in progress. The agents take no action on an
@@ -130,7 +130,7 @@ public record RolloutView(
 
     /** Returns a builder for a running rollout without members. */
     public static RolloutViewBuilder builder(String id, RolloutKind kind, String requestedBy, String createdAt) {
-        return new NoticeBuilder()
+        return RolloutViewBuilder.builder()
                 .id(id)
                 .kind(kind)
                 .requestedBy(requestedBy)
@@ -144,38 +144,6 @@ public record RolloutView(
     }
 
     public RolloutViewBuilder toBuilder() {
-        return new NoticeBuilder(this);
-    }
-
-    /** Uses the text of the notice as the message. */
-    private static final class NoticeBuilder extends RolloutViewBuilder {
-
-        NoticeBuilder() {}
-
-        NoticeBuilder(RolloutView view) {
-            super(
-                    view.id(),
-                    view.kind(),
-                    view.state(),
-                    view.message(),
-                    view.reason(),
-                    view.requestedBy(),
-                    view.createdAt(),
-                    view.endedAt(),
-                    view.ifRequired(),
-                    view.settleMillis(),
-                    view.overrides(),
-                    view.pause(),
-                    view.notes(),
-                    view.gates(),
-                    view.members(),
-                    view.revision(),
-                    view.notice());
-        }
-
-        @Override
-        public RolloutViewBuilder notice(@Nullable Notice notice) {
-            return super.notice(notice).message(notice == null ? "" : notice.text());
-        }
+        return RolloutViewBuilder.builder(this);
     }
 }
