@@ -108,30 +108,21 @@ public sealed interface Action {
         }
     }
 
-    /**
-     * Starts a rollout. Of the request's options, {@code ifRequired} and the dry run are
-     * spelled.
-     */
-    record StartRollout(RolloutRequest request) implements Ctl {
+    /** Starts a rollout on all members. */
+    enum StartRollout implements Ctl {
+        RESTART("rolling-restart"),
+        RESTART_IF_REQUIRED("rolling-restart --if-required"),
+        DEFRAGMENT("defragment --cluster");
 
-        public static StartRollout of(RolloutKind kind) {
-            return new StartRollout(RolloutRequest.of(kind));
+        private final String words;
+
+        StartRollout(String words) {
+            this.words = words;
         }
 
         @Override
         public List<String> arguments() {
-            List<String> words = new ArrayList<>(
-                    switch (Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART)) {
-                        case RESTART -> List.of("rolling-restart");
-                        case DEFRAGMENT -> List.of("defragment", "--cluster");
-                    });
-            if (request.ifRequired()) {
-                words.add("--if-required");
-            }
-            if (request.dryRun()) {
-                words.add("--dry-run");
-            }
-            return words;
+            return List.of(words.split(" "));
         }
 
         @Override

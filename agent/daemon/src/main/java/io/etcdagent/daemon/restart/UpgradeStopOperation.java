@@ -12,7 +12,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.Step;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -35,7 +34,7 @@ public final class UpgradeStopOperation extends StopOperation {
     private static final Step APPLY_SETTINGS = Step.at(
                     Place.WHOLE_CLUSTER,
                     "To restart the members after changing their settings",
-                    StartRollout.of(RolloutKind.RESTART))
+                    StartRollout.RESTART)
             .optional();
 
     private final UpgradeCheck check;

@@ -19,7 +19,6 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -164,7 +163,7 @@ public final class SpacePlanner {
                 .sorted(Comparator.comparing(this::isLeader))
                 .toList();
         if (members.size() > 1 && !needsOutage()) {
-            return List.of(Step.here("To shrink the files, one at a time", StartRollout.of(RolloutKind.DEFRAGMENT)));
+            return List.of(Step.here("To shrink the files, one at a time", StartRollout.DEFRAGMENT));
         }
         // A rollout never accepts an outage, so each member gets a step of its own.
         Operate defragment =
@@ -211,7 +210,7 @@ public final class SpacePlanner {
                         Place.EVERY_HOST,
                         purpose + "To apply it, which pauses the cluster",
                         new Operate(OperationRequest.of(OperationKind.RESTART).withAllowOutage(true)))
-                : Step.here(purpose + "To apply it", StartRollout.of(RolloutKind.RESTART));
+                : Step.here(purpose + "To apply it", StartRollout.RESTART);
     }
 
     private boolean isFragmented(Member voter) {

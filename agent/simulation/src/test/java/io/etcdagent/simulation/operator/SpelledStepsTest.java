@@ -20,8 +20,6 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.RolloutKind;
-import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.FakeAgent;
@@ -165,11 +163,8 @@ class SpelledStepsTest extends CtlFixture {
                 Operate.of(OperationKind.DEFRAGMENT),
                 new Operate(OperationRequest.of(OperationKind.RESTART).withAllowOutage(true)),
                 new Operate(OperationRequest.newCluster("it's a $file.db").withDryRun(true)),
-                StartRollout.of(RolloutKind.DEFRAGMENT),
-                new StartRollout(RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true)),
-                new StartRollout(RolloutRequest.of(RolloutKind.DEFRAGMENT)
-                        .withIfRequired(true)
-                        .withDryRun(true)),
+                StartRollout.DEFRAGMENT,
+                StartRollout.RESTART_IF_REQUIRED,
                 Call.of(Call.Kind.CANCEL, "op-1"),
                 Call.of(Call.Kind.SHOW_OPERATION, "op-1"),
                 Call.of(Call.Kind.PAUSE_ROLLOUT),

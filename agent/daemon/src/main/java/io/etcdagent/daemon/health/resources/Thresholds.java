@@ -25,7 +25,6 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
 import java.time.Duration;
@@ -258,7 +257,7 @@ public record Thresholds(
                 Step.manual("Unless clients need older revisions, set auto-compaction-mode to periodic and"
                         + " auto-compaction-retention to 1h on all members (in etcd's config file if it has one, otherwise as"
                         + " flags or ETCD_* variables)"),
-                Step.here("To apply that to one member at a time", StartRollout.of(RolloutKind.RESTART)));
+                Step.here("To apply that to one member at a time", StartRollout.RESTART));
     }
 
     private CheckView fragmentation() {

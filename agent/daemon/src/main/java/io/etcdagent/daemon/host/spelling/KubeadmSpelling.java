@@ -11,7 +11,6 @@ import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
 import java.nio.file.Path;
@@ -73,7 +72,7 @@ public record KubeadmSpelling(String host) implements Spelling {
             };
         }
         boolean restartsMembers =
-                action instanceof StartRollout rollout && rollout.request().kind() != RolloutKind.DEFRAGMENT;
+                action instanceof StartRollout && action != StartRollout.DEFRAGMENT;
         return restartsMembers || action == Control.DISABLE ? Optional.of(Guides.KUBEADM) : Optional.empty();
     }
 

@@ -9,8 +9,6 @@ import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.RolloutKind;
-import io.etcdagent.protocol.RolloutRequest;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Collectors;
@@ -108,7 +106,6 @@ public record PendingRestart(
                                 Control.RESTART)
                         : spelling.here(
                                 "Restart the members that have changed",
-                                new StartRollout(
-                                        RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true))));
+                                StartRollout.RESTART_IF_REQUIRED));
     }
 }
