@@ -139,7 +139,7 @@ public final class RebuildScreen implements Operator {
         }
         plan.absent()
                 .forEach(failure ->
-                        table.addRow(failure.obstacle().host().name(), "-", "unknown", "unknown", "not reached"));
+                        table.addRow(failure.host().name(), "-", "unknown", "unknown", "not reached"));
         terminal.print(table.lines());
         if (plan.obstacles().isEmpty()) {
             terminal.print(describeLoss(plan));
@@ -184,7 +184,7 @@ public final class RebuildScreen implements Operator {
     private List<String> describeLoss(RebuildPlan plan) {
         Candidate source = plan.source().orElseThrow();
         List<String> lines = new ArrayList<>();
-        plan.absent().forEach(failure -> lines.add(failure.obstacle().notice().summary() + " It is left out."));
+        plan.absent().forEach(failure -> lines.add(failure.notice().summary() + " It is left out."));
         if (plan.rebuilt()) {
             lines.add("The new cluster " + source.clusterId().orElseThrow() + " exists, so only joins remain.");
             if (plan.others().stream()
@@ -366,7 +366,7 @@ public final class RebuildScreen implements Operator {
                 .toList();
         List<String> lost = plan.rebuilt()
                 ? plan.absent().stream()
-                        .map(failure -> failure.obstacle().host().name())
+                        .map(failure -> failure.host().name())
                         .toList()
                 : plan.loss().stream().filter(name -> !reached.contains(name)).toList();
         if (!lost.isEmpty()) {

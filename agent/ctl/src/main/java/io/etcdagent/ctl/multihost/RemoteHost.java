@@ -53,7 +53,7 @@ final class RemoteHost implements Host {
         try {
             return first == null ? host.checkHealth() : first.require(host);
         } catch (AgentException e) {
-            throw translate(e);
+            throw new HostException(toObstacle(e));
         }
     }
 
@@ -62,11 +62,11 @@ final class RemoteHost implements Host {
         try {
             return RestoreFile.upload(ctl, host, request)::close;
         } catch (AgentException e) {
-            throw translate(e);
+            throw new HostException(toObstacle(e));
         } catch (CommandException e) {
             Notice cause = e.failure().notice();
             Notice notice = new Notice("The file was not copied to " + name() + ".", causesOf(cause), cause.next());
-            throw new HostException(new Obstacle(this, notice, List.of()), false);
+            throw new HostException(new Obstacle(this, notice, List.of()));
         }
     }
 
@@ -76,7 +76,7 @@ final class RemoteHost implements Host {
         try {
             return runner.submitPatiently(request, TIMEOUT);
         } catch (AgentException | CommandException e) {
-            throw translate(e);
+            throw new HostException(toObstacle(e));
         }
     }
 
@@ -86,7 +86,7 @@ final class RemoteHost implements Host {
         try {
             return runner.followBriefly(operation, TIMEOUT);
         } catch (AgentException | CommandException e) {
-            throw translate(e);
+            throw new HostException(toObstacle(e));
         }
     }
 
@@ -100,17 +100,15 @@ final class RemoteHost implements Host {
         return failure.details().isEmpty() ? List.of(failure.summary()) : failure.details();
     }
 
-    private HostException translate(Exception failure) {
+    private Obstacle toObstacle(Exception failure) {
         if (failure instanceof AgentUnreachableException e) {
             Notice notice = e.reason().isOnAgentHost()
                     ? e.notice()
                     : Notice.of(e.notice().summary());
-            return new HostException(
-                    new Obstacle(this, notice, List.of()), e.reason().mayMeanHostIsDown());
+            return new Obstacle(this, notice, List.of(), e.reason().mayMeanHostIsDown());
         }
         if (failure instanceof AgentProblemException e && !e.gates().isEmpty()) {
-            return new HostException(
-                    new Obstacle(this, Notice.of(name() + " has refused the request."), e.gates()), false);
+            return new Obstacle(this, Notice.of(name() + " has refused the request."), e.gates());
         }
         Notice cause =
                 failure instanceof CommandException e
@@ -123,9 +121,7 @@ final class RemoteHost implements Host {
                         && e.problem().notice() == null)) {
             details = List.of(cause.summary(), "Check that etcd-agent and etcd-agentctl are the same version.");
         }
-        return new HostException(
-                new Obstacle(
-                        this, new Notice("The request to " + name() + " has failed.", details, List.of()), List.of()),
-                false);
+        return new Obstacle(
+                this, new Notice("The request to " + name() + " has failed.", details, List.of()), List.of());
     }
 }

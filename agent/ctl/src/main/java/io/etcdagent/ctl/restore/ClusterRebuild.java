@@ -74,7 +74,7 @@ public final class ClusterRebuild {
      */
     public RebuildResult run() throws HostException, IOException, InterruptedException {
         operator.showProgress("Checking " + describe(hosts) + ".");
-        List<HostException> absent = new ArrayList<>();
+        List<Obstacle> absent = new ArrayList<>();
         List<Host> idle = findIdleHosts(absent);
         if (!request.restoresFile() || idle.isEmpty()) {
             return carryOut(plan(idle, absent));
@@ -124,7 +124,7 @@ public final class ClusterRebuild {
      * has not committed. A member that is not released refuses its start, and says why.
      */
     public void releaseStoppedMembers() throws InterruptedException {
-        List<HostException> absent = new ArrayList<>();
+        List<Obstacle> absent = new ArrayList<>();
         List<Candidate> candidates = examine(findIdleHosts(absent), absent);
         Optional<List<Candidate>> sources = new RebuildPlanner(candidates, absent, request).findSourcesToRelease();
         if (sources.isPresent() && releaseAll(sources.get(), /* start= */ false).isEmpty()) {
@@ -135,10 +135,10 @@ public final class ClusterRebuild {
 
     // ---- planning ----
 
-    private RebuildPlan plan(List<Host> idle, List<HostException> absent) throws HostException, InterruptedException {
+    private RebuildPlan plan(List<Host> idle, List<Obstacle> absent) throws HostException, InterruptedException {
         List<Candidate> candidates = examine(idle, absent);
         if (candidates.isEmpty()) {
-            throw absent.get(0);
+            throw new HostException(absent.get(0));
         }
         RebuildPlan plan = new RebuildPlanner(candidates, absent, request).plan();
         SourceContents contents =
@@ -149,7 +149,7 @@ public final class ClusterRebuild {
     /**
      * Waits for the operations that are running. The step of an interrupted run goes on, and the plan depends on it.
      */
-    private List<Host> findIdleHosts(List<HostException> absent) throws InterruptedException {
+    private List<Host> findIdleHosts(List<Obstacle> absent) throws InterruptedException {
         List<Host> idle = new ArrayList<>();
         for (Host host : hosts) {
             try {
@@ -161,35 +161,32 @@ public final class ClusterRebuild {
                 }
                 idle.add(host);
             } catch (HostException e) {
-                absent.add(e);
+                absent.add(e.obstacle());
             }
         }
         return idle;
     }
 
-    private List<Candidate> examine(List<Host> selected, List<HostException> absent) throws InterruptedException {
+    private List<Candidate> examine(List<Host> selected, List<Obstacle> absent) throws InterruptedException {
         OperationRequest dryRun = request.withAcceptLoss(null).withDryRun(true);
         List<Candidate> candidates = new ArrayList<>();
         for (Map.Entry<Host, OperationView> entry :
                 runOnAll(selected, host -> dryRun, absent).entrySet()) {
             Host host = entry.getKey();
             SourceView data = entry.getValue().source();
+            if (data == null) {
+                Call show = Call.of(Call.Kind.SHOW_OPERATION, entry.getValue().id());
+                absent.add(
+                        Obstacle.of(
+                                host,
+                                "The agent on " + host.name() + " cannot describe its data.",
+                                NextStep.here("To see why", show)));
+                continue;
+            }
             try {
-                if (data == null) {
-                    throw new HostException(
-                            Obstacle.of(
-                                    host,
-                                    "The agent on " + host.name() + " cannot describe its data.",
-                                    NextStep.here(
-                                            "To see why",
-                                            Call.of(
-                                                    Call.Kind.SHOW_OPERATION,
-                                                    entry.getValue().id()))),
-                            false);
-                }
                 candidates.add(new Candidate(host, host.health(), entry.getValue(), data));
             } catch (HostException e) {
-                absent.add(e);
+                absent.add(e.obstacle());
             }
         }
         return candidates;
@@ -274,7 +271,7 @@ public final class ClusterRebuild {
      * Compares the stopped members with the plan. The quorum may have come back for a while, such as during the prompt.
      */
     private List<Obstacle> checkNoNewerData(RebuildPlan plan) throws InterruptedException {
-        List<HostException> failures = new ArrayList<>();
+        List<Obstacle> failures = new ArrayList<>();
         List<Obstacle> obstacles = new ArrayList<>();
         for (Candidate stopped : examine(hostsOf(plan.others()), failures)) {
             if (stopped.details().memberRevision() > plan.presentRevision()) {
@@ -282,7 +279,7 @@ public final class ClusterRebuild {
                         Obstacle.of(stopped.host(), stopped.host().name() + " has newer data than the plan showed."));
             }
         }
-        failures.forEach(failure -> obstacles.add(failure.obstacle()));
+        obstacles.addAll(failures);
         return obstacles;
     }
 
@@ -334,8 +331,7 @@ public final class ClusterRebuild {
             operator.sleep(POLL_INTERVAL);
         }
         throw new HostException(
-                Obstacle.of(host, "The cluster of " + host.name() + " does not serve yet.", NextStep.findCause()),
-                false);
+                Obstacle.of(host, "The cluster of " + host.name() + " does not serve yet.", NextStep.findCause()));
     }
 
     // ---- past the point of no return ----
@@ -360,7 +356,7 @@ public final class ClusterRebuild {
         }
         plan.absent().stream()
                 .filter(failure -> request.backup() != null || !failure.hostMayBeDown())
-                .forEach(failure -> obstacles.add(failure.obstacle()));
+                .forEach(obstacles::add);
         return new RebuildResult(
                 obstacles.isEmpty() ? Status.COMPLETE : Status.JOINS_REMAIN,
                 plan,
@@ -383,7 +379,7 @@ public final class ClusterRebuild {
                     .source();
         }
         if (data == null || data.clientUrls().isEmpty()) {
-            throw new HostException(Obstacle.of(source.host(), source.name() + " has reported no client URL."), false);
+            throw new HostException(Obstacle.of(source.host(), source.name() + " has reported no client URL."));
         }
         return request.derive(OperationKind.JOIN)
                 .withEndpoint(data.clientUrls().get(0))
@@ -402,7 +398,7 @@ public final class ClusterRebuild {
             throws HostException, InterruptedException {
         OperationView result = host.await(running);
         if (!result.hasDoneItsWork()) {
-            throw new HostException(Obstacle.of(host, failure, result), false);
+            throw new HostException(Obstacle.of(host, failure, result));
         }
         if (result.stoppedServices() != null) {
             lostServices.add(
@@ -414,7 +410,7 @@ public final class ClusterRebuild {
     /** Runs an operation on all hosts at once, and returns an obstacle for each on which it has not succeeded. */
     private List<Obstacle> requireOfAll(List<Host> selected, Function<Host, OperationRequest> operation, String failure)
             throws InterruptedException {
-        List<HostException> failures = new ArrayList<>();
+        List<Obstacle> failures = new ArrayList<>();
         List<Obstacle> obstacles = new ArrayList<>();
         runOnAll(selected, operation, failures).forEach((host, result) -> {
             if (!result.hasDoneItsWork()) {
@@ -423,7 +419,7 @@ public final class ClusterRebuild {
                 keepShellSteps(host, result);
             }
         });
-        failures.forEach(exception -> obstacles.add(exception.obstacle()));
+        obstacles.addAll(failures);
         return obstacles;
     }
 
@@ -431,14 +427,14 @@ public final class ClusterRebuild {
      * Runs an operation on all hosts at once, and returns the results. A host that gives none is added to the failures.
      */
     private static Map<Host, OperationView> runOnAll(
-            List<Host> selected, Function<Host, OperationRequest> operation, List<HostException> failures)
+            List<Host> selected, Function<Host, OperationRequest> operation, List<Obstacle> failures)
             throws InterruptedException {
         Map<Host, OperationView> running = new LinkedHashMap<>();
         for (Host host : selected) {
             try {
                 running.put(host, host.submit(operation.apply(host)));
             } catch (HostException e) {
-                failures.add(e);
+                failures.add(e.obstacle());
             }
         }
         Map<Host, OperationView> results = new LinkedHashMap<>();
@@ -446,7 +442,7 @@ public final class ClusterRebuild {
             try {
                 results.put(entry.getKey(), entry.getKey().await(entry.getValue()));
             } catch (HostException e) {
-                failures.add(e);
+                failures.add(e.obstacle());
             }
         }
         return results;

@@ -12,8 +12,17 @@ import java.util.Objects;
  *
  * @param notice its steps are those of that host's agent; see {@link Host#adapt}
  * @param gates the failed gates, if any
+ * @param hostMayBeDown false if anything shows that the host is up, such as a rejected login
  */
-public record Obstacle(Host host, Notice notice, List<GateView> gates) {
+public record Obstacle(Host host, Notice notice, List<GateView> gates, boolean hostMayBeDown) {
+
+    public Obstacle(Host host, Notice notice, List<GateView> gates) {
+        this(host, notice, gates, /* hostMayBeDown= */ false);
+    }
+
+    Obstacle withDetail(String detail) {
+        return new Obstacle(host, notice.withDetail(detail), gates, hostMayBeDown);
+    }
 
     static Obstacle of(Host host, String message, NextStep... steps) {
         return new Obstacle(host, Notice.of(message).withNext(List.of(steps)), List.of());

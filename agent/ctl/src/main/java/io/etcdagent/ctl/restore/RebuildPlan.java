@@ -19,7 +19,7 @@ import java.util.stream.Stream;
  */
 public record RebuildPlan(
         List<Candidate> candidates,
-        List<HostException> absent,
+        List<Obstacle> absent,
         Optional<Candidate> source,
         boolean rebuilt,
         List<Candidate> others,

@@ -25,7 +25,7 @@ import java.util.stream.Stream;
 public final class RebuildPlanner {
 
     private final List<Candidate> candidates;
-    private final List<HostException> absent;
+    private final List<Obstacle> absent;
     private final OperationRequest request;
     private final boolean backup;
 
@@ -34,7 +34,7 @@ public final class RebuildPlanner {
      *
      * @param request the options, as those of a rebuild on one host
      */
-    public RebuildPlanner(List<Candidate> candidates, List<HostException> absent, OperationRequest request) {
+    public RebuildPlanner(List<Candidate> candidates, List<Obstacle> absent, OperationRequest request) {
         this.candidates = candidates;
         this.absent = absent;
         this.request = request;
@@ -201,12 +201,10 @@ public final class RebuildPlanner {
                     "The cluster has a quorum. A working cluster is replaced only by a restore.",
                     NextStep.findCause()));
         }
-        for (HostException failure : absent) {
+        for (Obstacle failure : absent) {
             // The consent to a restore names all members, so it does not show that the operator knows of a lost host.
             if (backup || !failure.hostMayBeDown()) {
-                Obstacle obstacle = failure.obstacle();
-                Notice notice = obstacle.notice().withDetail("Leave it out of --host only if its etcd will stay down.");
-                return Optional.of(new Obstacle(obstacle.host(), notice, obstacle.gates()));
+                return Optional.of(failure.withDetail("Leave it out of --host only if its etcd will stay down."));
             }
         }
         return members()
@@ -266,9 +264,7 @@ public final class RebuildPlanner {
 
     private Obstacle describeNoSource() {
         if (!absent.isEmpty()) {
-            Obstacle obstacle = absent.get(0).obstacle();
-            Notice notice = obstacle.notice().withDetail("None of the hosts that were reached has usable data.");
-            return new Obstacle(obstacle.host(), notice, obstacle.gates());
+            return absent.get(0).withDetail("None of the hosts that were reached has usable data.");
         }
         Candidate closest = Collections.max(
                 candidates,
@@ -328,7 +324,7 @@ public final class RebuildPlanner {
                 .filter(Objects::nonNull)
                 .flatMap(List::stream);
         Stream<String> lost = absent.stream()
-                .map(failure -> failure.obstacle().host().name())
+                .map(failure -> failure.host().name())
                 .filter(host -> members().noneMatch(member -> isOn(member, host)));
         return sorted(Stream.of(replaced, namedBySource, lost).flatMap(names -> names));
     }

@@ -165,9 +165,8 @@ class RebuildPlannerTest {
     }
 
     private static String plan(Request request, Node... hosts) {
-        List<HostException> absent = request.unreachable().stream()
-                .map(name -> new HostException(
-                        new Obstacle(new NamedHost(name), Notice.of("Unreachable."), List.of()), true))
+        List<Obstacle> absent = request.unreachable().stream()
+                .map(name -> new Obstacle(new NamedHost(name), Notice.of("Unreachable."), List.of(), true))
                 .toList();
         RebuildPlan plan = new RebuildPlanner(
                         Stream.of(hosts).map(Node::toCandidate).toList(),

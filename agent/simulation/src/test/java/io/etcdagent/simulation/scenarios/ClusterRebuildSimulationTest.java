@@ -401,7 +401,7 @@ class ClusterRebuildSimulationTest {
             }
             plan.absent()
                     .forEach(failure -> assertTrue(
-                            plan.loss().contains(failure.obstacle().host().name()), "a lost host is not named"));
+                            plan.loss().contains(failure.host().name()), "a lost host is not named"));
             if (request.backup() == null) {
                 EtcdData data = hosts.stream()
                         .filter(host -> host.name().equals(source.name()))

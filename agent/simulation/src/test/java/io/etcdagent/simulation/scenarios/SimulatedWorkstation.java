@@ -309,7 +309,7 @@ final class SimulatedWorkstation implements Operator {
         }
 
         private HostException failure(String message, boolean hostMayBeDown) {
-            return new HostException(new Obstacle(this, Notice.of(message), List.of()), hostMayBeDown);
+            return new HostException(new Obstacle(this, Notice.of(message), List.of(), hostMayBeDown));
         }
 
         @Override
