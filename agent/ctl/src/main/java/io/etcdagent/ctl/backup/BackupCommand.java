@@ -9,7 +9,6 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.HostCommand;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.RemoteSteps;
-import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Color;
@@ -35,7 +34,6 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Mixin;
 
 @Command(
         name = "backup",
@@ -147,9 +145,6 @@ public class BackupCommand implements Subcommand {
             },
             footer = "  etcd-agentctl backup now")
     static final class NowCommand implements ClusterCommand {
-
-        @Mixin
-        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
