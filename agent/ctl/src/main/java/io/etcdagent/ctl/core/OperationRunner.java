@@ -94,24 +94,6 @@ public final class OperationRunner {
     }
 
     /**
-     * Runs an operation that needs confirmation. Prompts unless {@code --dry-run}, {@code --yes} or {@code
-     * --accept-loss} is given.
-     *
-     * @param prompt builds the confirmation prompt from the result of the dry run
-     */
-    public ExitCode runIfConfirmed(
-            OperationRequest request,
-            RequestOptions.ConfirmationOptions options,
-            Function<OperationView, String> prompt)
-            throws AgentException, CommandException, IOException, InterruptedException {
-        if (options.isDryRun() || options.isConfirmed() || request.acceptLoss() != null) {
-            return run(request.withDryRun(options.isDryRun()));
-        }
-        ctl.requireInteractive();
-        return runWithPrompt(request, prompt);
-    }
-
-    /**
      * Shows a dry run, and continues only if there is something to do and the operator confirms it. If data would be
      * given up, the consent to that loss replaces the given prompt.
      */

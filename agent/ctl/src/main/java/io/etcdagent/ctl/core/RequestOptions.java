@@ -1,8 +1,13 @@
 package io.etcdagent.ctl.core;
 
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.client.AgentException;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -73,6 +78,22 @@ public final class RequestOptions {
 
         @Mixin
         private final YesOption yes = new YesOption();
+
+        /**
+         * Runs an operation that needs confirmation. Prompts unless {@code --dry-run}, {@code --yes} or {@code
+         * --accept-loss} is given.
+         *
+         * @param prompt builds the confirmation prompt from the result of the dry run
+         */
+        public ExitCode run(EtcdAgentCtl ctl, OperationRequest request, Function<OperationView, String> prompt)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            OperationRunner runner = new OperationRunner(ctl);
+            if (dryRun || yes.isSet() || request.acceptLoss() != null) {
+                return runner.run(request.withDryRun(dryRun));
+            }
+            ctl.requireInteractive();
+            return runner.runWithPrompt(request, prompt);
+        }
 
         public boolean isDryRun() {
             return dryRun;

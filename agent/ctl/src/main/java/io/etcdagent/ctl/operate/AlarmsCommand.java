@@ -7,7 +7,6 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.NoticeLayout;
-import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.terminal.Color;
@@ -99,11 +98,8 @@ public class AlarmsCommand implements ClusterCommand {
             OperationRequest request = OperationRequest.of(OperationKind.CLEAR_ALARM)
                     .withReason(reason.text())
                     .withKeepRevisions(keepRevisions);
-            return new OperationRunner(ctl)
-                    .runIfConfirmed(
-                            request,
-                            confirmation,
-                            plan -> "Current values are kept. Delete old revisions and defragment as needed?");
+            return confirmation.run(
+                    ctl, request, plan -> "Current values are kept. Delete old revisions and defragment as needed?");
         }
     }
 }

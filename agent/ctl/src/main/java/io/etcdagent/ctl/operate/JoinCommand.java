@@ -3,7 +3,6 @@ package io.etcdagent.ctl.operate;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
-import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -52,7 +51,7 @@ public final class JoinCommand extends OperationCommands.ReplacingCommand {
         OperationRequest request = request(OperationKind.JOIN)
                 .withEndpoint(endpoint.replaceFirst("/$", ""))
                 .withMember(replace);
-        return new OperationRunner(ctl).runIfConfirmed(request, confirmation, this::confirmationPrompt);
+        return confirmation.run(ctl, request, this::confirmationPrompt);
     }
 
     private String confirmationPrompt(OperationView plan) {

@@ -6,11 +6,8 @@ import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
-import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.client.AgentException;
 import java.io.IOException;
 import picocli.CommandLine.Command;
@@ -22,23 +19,6 @@ public final class MembershipCommands {
 
     private MembershipCommands() {}
 
-    /** The base class of commands that show their plan and ask for confirmation. */
-    private abstract static class MembershipCommand extends OperationCommands.OperationCommand {
-
-        @Mixin
-        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
-
-        abstract OperationRequest request() throws CommandException;
-
-        abstract String confirmationPrompt(OperationView plan);
-
-        @Override
-        public ExitCode run(EtcdAgentCtl ctl)
-                throws AgentException, CommandException, IOException, InterruptedException {
-            return new OperationRunner(ctl).runIfConfirmed(request(), confirmation, this::confirmationPrompt);
-        }
-    }
-
     @Command(
             name = "leave",
             description = {
@@ -49,16 +29,17 @@ public final class MembershipCommands {
                 "Refused for the last voter, or if the remaining members would have no quorum."
             },
             footer = {"  etcd-agentctl leave --dry-run", "  etcd-agentctl leave --reason 'host retired'"})
-    public static final class LeaveCommand extends MembershipCommand {
+    public static final class LeaveCommand extends OperationCommands.OperationCommand {
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
         @Override
-        OperationRequest request() throws CommandException {
-            return request(OperationKind.LEAVE);
-        }
-
-        @Override
-        String confirmationPrompt(OperationView plan) {
-            return "Permanently remove " + formatMember(plan.memberName(), plan.memberId()) + " from the cluster?";
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return confirmation.run(
+                    ctl,
+                    request(OperationKind.LEAVE),
+                    plan -> question(formatMember(plan.memberName(), plan.memberId())));
         }
     }
 
@@ -76,19 +57,21 @@ public final class MembershipCommands {
                 "  etcd-agentctl remove etcd-3 --dry-run",
                 "  etcd-agentctl remove etcd-3 --override host-lost --reason 'VM deleted'"
             })
-    public static final class RemoveCommand extends MembershipCommand implements ClusterCommand {
+    public static final class RemoveCommand extends OperationCommands.OperationCommand implements ClusterCommand {
+        @Mixin
+        private final RequestOptions.ConfirmationOptions confirmation = new RequestOptions.ConfirmationOptions();
 
         @Parameters(paramLabel = "MEMBER", description = "Name or ID, as shown by 'etcd-agentctl members'")
         private String member = "";
 
         @Override
-        OperationRequest request() throws CommandException {
-            return request(OperationKind.REMOVE).withMember(member);
+        public ExitCode run(EtcdAgentCtl ctl)
+                throws AgentException, CommandException, IOException, InterruptedException {
+            return confirmation.run(ctl, request(OperationKind.REMOVE).withMember(member), plan -> question(member));
         }
+    }
 
-        @Override
-        String confirmationPrompt(OperationView plan) {
-            return "Permanently remove " + member + " from the cluster?";
-        }
+    private static String question(String member) {
+        return "Permanently remove " + member + " from the cluster?";
     }
 }

@@ -271,12 +271,10 @@ public final class OperationCommands {
         @Override
         public ExitCode run(EtcdAgentCtl ctl)
                 throws AgentException, CommandException, IOException, InterruptedException {
-            OperationRequest request = request(OperationKind.RECOVER);
-            return new OperationRunner(ctl).runIfConfirmed(request, confirmation, RecoverCommand::confirmationPrompt);
-        }
-
-        private static String confirmationPrompt(OperationView plan) {
-            return "The old data will be moved aside, not deleted. Replace " + plan.memberName() + "?";
+            return confirmation.run(
+                    ctl,
+                    request(OperationKind.RECOVER),
+                    plan -> "The old data will be moved aside, not deleted. Replace " + plan.memberName() + "?");
         }
     }
 
