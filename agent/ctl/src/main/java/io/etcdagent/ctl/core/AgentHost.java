@@ -4,6 +4,7 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.SshTransport;
+import io.etcdagent.protocol.client.Transport;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.Optional;
@@ -28,20 +29,11 @@ public final class AgentHost {
      * @param address the value for {@code --host}, or empty for the local agent
      * @param name the host in that address
      */
-    public AgentHost(Optional<String> address, String name, AgentClient client) {
-        this(address, name, client, Optional.empty());
-    }
-
-    /** Creates a host that is reached through SSH, without logging in. */
-    AgentHost(SshTransport ssh, Duration timeout) {
-        this(Optional.of(ssh.name()), ssh.host(), new AgentClient(ssh, timeout), Optional.of(ssh));
-    }
-
-    private AgentHost(Optional<String> address, String name, AgentClient client, Optional<SshTransport> ssh) {
-        this.ssh = ssh;
+    public AgentHost(Optional<String> address, String name, Transport transport, Duration timeout) {
         this.address = address;
         this.name = name;
-        this.client = client;
+        this.client = new AgentClient(transport, timeout);
+        this.ssh = transport instanceof SshTransport login ? Optional.of(login) : Optional.empty();
         aliases.add(name);
     }
 

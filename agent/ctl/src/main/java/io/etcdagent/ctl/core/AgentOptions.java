@@ -6,7 +6,6 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentAddress;
-import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.client.TlsTransport;
 import io.etcdagent.protocol.client.Transport;
@@ -96,7 +95,7 @@ public final class AgentOptions {
         }
         if (socket != null || (!hasRemoteOption && variable(HOST_VARIABLE).isEmpty())) {
             Transport transport = new UnixSocketTransport(socket == null ? defaultSocket() : socket, sudoUser());
-            return List.of(new AgentHost(Optional.empty(), "This host", new AgentClient(transport, timeout)));
+            return List.of(new AgentHost(Optional.empty(), "This host", transport, timeout));
         }
         List<String> addresses = List.of(require(host, "--host", HOST_VARIABLE).split(",", -1));
         if (Set.copyOf(addresses).size() < addresses.size()) {
@@ -115,7 +114,8 @@ public final class AgentOptions {
 
     private AgentHost remoteHost(String address, Duration timeout) throws CommandException, TlsFilesException {
         if (address.startsWith(SshTransport.SCHEME)) {
-            return new AgentHost(new SshTransport(address), timeout);
+            SshTransport ssh = new SshTransport(address);
+            return new AgentHost(Optional.of(address), ssh.host(), ssh, timeout);
         }
         AgentAddress tcpAddress = AgentAddress.parse(address);
         if (cert == null && variable(CERT_VARIABLE).isEmpty()) {
@@ -127,7 +127,7 @@ public final class AgentOptions {
         Path caFile = Utf8Input.toPath(require(cacert, "--cacert", CACERT_VARIABLE));
         Transport transport = new TlsTransport(tcpAddress, certFile, keyFile, caFile);
         requireNotWorldReadable(keyFile);
-        return new AgentHost(Optional.of(address), tcpAddress.host(), new AgentClient(transport, timeout));
+        return new AgentHost(Optional.of(address), tcpAddress.host(), transport, timeout);
     }
 
     /** Returns the TLS options of the command line, each with a leading space. The variables also apply to the next command. */

@@ -26,7 +26,9 @@ class EventFollowerTest {
 
     @Test
     void follow_agentStaysUnreachable_failsAfterTimeout() {
-        AgentClient agent = new AgentClient(new UnixSocketTransport(directory.resolve("none")), Duration.ofSeconds(10));
+        AgentHost host = new AgentHost(
+                Optional.empty(), "", new UnixSocketTransport(directory.resolve("none")), Duration.ofSeconds(10));
+        AgentClient agent = host.client();
         Terminal terminal = new Terminal(
                 System.out,
                 System.err,
@@ -43,7 +45,7 @@ class EventFollowerTest {
                 RolloutView::isIdle,
                 statusMessages::add,
                 Duration.ZERO,
-                new RemoteSteps(new AgentHost(Optional.empty(), "", agent), List.of(), "", false));
+                new RemoteSteps(host, List.of(), "", false));
 
         CommandException e = assertThrows(
                 CommandException.class,

@@ -14,7 +14,6 @@ import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.ReadDatabase;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
-import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.SshTransport;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -30,7 +29,7 @@ class RemoteStepsTest {
 
     static AgentHost host(String name) {
         String address = "ssh://" + name;
-        return new AgentHost(Optional.of(address), name, new AgentClient(new SshTransport(address), Duration.ZERO));
+        return new AgentHost(Optional.of(address), name, new SshTransport(address), Duration.ZERO);
     }
 
     private static String apply(NextStep step, AgentHost... hosts) {

@@ -21,7 +21,6 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.Step;
-import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.json.Messages;
@@ -51,7 +50,7 @@ class SpelledStepsTest extends CtlFixture {
 
     private static AgentHost host(String name, @Nullable String address) {
         return new AgentHost(
-                Optional.ofNullable(address), name, new AgentClient(new SshTransport("ssh://unused"), Duration.ZERO));
+                Optional.ofNullable(address), name, new SshTransport("ssh://unused"), Duration.ZERO);
     }
 
     /** Returns the client for a value of {@code --host}, in which each address has the name of its host. */
