@@ -27,7 +27,6 @@ import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.EnumSet;
 import java.util.List;
-import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.stream.LongStream;
@@ -81,8 +80,8 @@ final class OperationHistoryIT {
                 AgentProblemException.class, () -> agent.client().startOperation(defragment("twice"), idempotencyKey));
         assertEquals(AgentProblemException.Kind.IDEMPOTENCY_KEY_REUSED, reuseError.kind());
         assertEquals(
-                Optional.of(new ConflictView(firstId, "defragment", "succeeded", "/v1/operations/" + firstId)),
-                reuseError.conflict());
+                new ConflictView(firstId, "defragment", "succeeded", "/v1/operations/" + firstId),
+                reuseError.problem().conflict());
         assertEquals(etcdPid, agent.etcd().orElseThrow().pid());
     }
 
@@ -186,7 +185,8 @@ final class OperationHistoryIT {
                 assertThrows(AgentProblemException.class, () -> agent.submit(OperationKind.RESTART));
         assertEquals(AgentProblemException.Kind.CONFLICT, conflict.kind());
         assertEquals(
-                Optional.of(new ConflictView(id, "restart", "running", "/v1/operations/" + id)), conflict.conflict());
+                new ConflictView(id, "restart", "running", "/v1/operations/" + id),
+                conflict.problem().conflict());
 
         points.disarm();
         assertEquals(OperationState.SUCCEEDED, agent.awaitResult(id).state());

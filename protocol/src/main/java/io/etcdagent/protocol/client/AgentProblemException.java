@@ -2,10 +2,8 @@ package io.etcdagent.protocol.client;
 
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Problem;
-import io.etcdagent.protocol.Problem.ConflictView;
 import io.etcdagent.protocol.WireEnum;
 import java.util.List;
-import java.util.Optional;
 import java.util.stream.Stream;
 
 /** Thrown when the agent responds with a problem document. */
@@ -16,7 +14,7 @@ public final class AgentProblemException extends AgentException {
     /** The problem types that clients commonly distinguish. All others map to {@link #OTHER}. */
     public enum Kind implements WireEnum {
         DENIED_BY_ETCD,
-        /** The request conflicts with the current state. See {@link AgentProblemException#conflict}. */
+        /** The request conflicts with the current state. See {@link Problem#conflict}. */
         CONFLICT,
         /** The requested revision has been compacted. */
         COMPACTED,
@@ -45,11 +43,6 @@ public final class AgentProblemException extends AgentException {
                 .filter(kind -> problem.type().equals("/problems/" + kind.wireName()))
                 .findFirst()
                 .orElse(Kind.OTHER);
-    }
-
-    /** Returns the conflicting operation or rollout, if any. */
-    public Optional<ConflictView> conflict() {
-        return Optional.ofNullable(problem.conflict());
     }
 
     /** Returns the failed gates, or an empty list if the request failed for another reason. */

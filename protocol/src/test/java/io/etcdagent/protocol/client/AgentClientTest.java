@@ -1,6 +1,7 @@
 package io.etcdagent.protocol.client;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTimeoutPreemptively;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -160,12 +161,12 @@ class AgentClientTest {
         assertEquals(409, failure.problem().status());
         assertEquals(AgentProblemException.Kind.CONFLICT, failure.kind());
         assertEquals(List.of(gate), failure.gates());
-        assertEquals(Optional.of(conflict), failure.conflict());
+        assertEquals(conflict, failure.problem().conflict());
         AgentProblemException unknown = assertThrows(
                 AgentProblemException.class, () -> client(LONG_TIMEOUT).members());
         assertEquals(AgentProblemException.Kind.OTHER, unknown.kind());
         assertEquals(List.of(), unknown.gates());
-        assertEquals(Optional.empty(), unknown.conflict());
+        assertNull(unknown.problem().conflict());
     }
 
     @Test
