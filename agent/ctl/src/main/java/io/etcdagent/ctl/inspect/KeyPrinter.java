@@ -24,12 +24,6 @@ final class KeyPrinter {
 
     private static final int MAX_LEASE_KEYS_SHOWN = 3;
 
-    /** The most leases listed with keys, and again without keys. Some clients create a lease for every write. */
-    private static final int MAX_LEASES_SHOWN = 20;
-
-    /** The lease count at which a grouped summary is added, because the listed leases are no longer representative. */
-    private static final int MIN_LEASES_FOR_GROUPS = 1000;
-
     private static final String LEASE_ROW_FORMAT = "%-16s  %9s  %9s  %s";
 
     private final EtcdAgentCtl ctl;
@@ -100,10 +94,10 @@ final class KeyPrinter {
             terminal.printBuffered(
                     Color.BOLD.apply(LEASE_ROW_FORMAT.formatted("LEASE", "GRANTED", "REMAINING", "KEYS")));
         }
-        LeaseCounts counts = new LeaseCounts();
+        LeaseSummary summary = new LeaseSummary();
         source.print(ctl, line -> {
             LeaseView lease = line.lease();
-            if (lease != null && counts.add(lease)) {
+            if (lease != null && summary.add(lease)) {
                 terminal.printBuffered(LEASE_ROW_FORMAT
                         .formatted(
                                 lease.id(),
@@ -114,43 +108,9 @@ final class KeyPrinter {
             }
         });
         if (!ctl.isJson()) {
-            terminal.printBuffered(counts.summary());
-            counts.groupLines().forEach(terminal::printBuffered);
+            summary.lines().forEach(terminal::printBuffered);
         }
         return ExitCode.OK;
-    }
-
-    private static final class LeaseCounts {
-        private final LeaseGroups groups = new LeaseGroups();
-        private long withKeys;
-        private long withoutKeys;
-        private long unknown;
-
-        /** Counts a lease, and returns whether it should be listed. */
-        boolean add(LeaseView lease) {
-            groups.add(lease);
-            List<String> keys = lease.keys();
-            if (keys == null) {
-                return ++unknown <= MAX_LEASES_SHOWN;
-            }
-            return (keys.isEmpty() ? ++withoutKeys : ++withKeys) <= MAX_LEASES_SHOWN;
-        }
-
-        private long total() {
-            return withKeys + withoutKeys + unknown;
-        }
-
-        List<String> groupLines() {
-            return total() < MIN_LEASES_FOR_GROUPS ? List.of() : groups.lines();
-        }
-
-        String summary() {
-            long total = total();
-            boolean truncated = Math.max(unknown, Math.max(withKeys, withoutKeys)) > MAX_LEASES_SHOWN;
-            return total + (total == 1 ? " lease (" : " leases (") + withKeys + " with keys, " + withoutKeys
-                    + " without" + (unknown == 0 ? "" : ", " + unknown + " unknown") + ")."
-                    + (truncated ? " Add -o json to list all of them." : "");
-        }
     }
 
     private static String formatSeconds(@Nullable Long seconds) {

@@ -10,10 +10,16 @@ import java.util.Map;
 import java.util.stream.Stream;
 
 /**
- * Groups leases by their TTL and by the prefix of their first key. In a cluster with thousands of leases, the largest
- * groups identify the applications that create them.
+ * Counts leases, and groups them by their TTL and by the prefix of their first key. In a cluster with thousands of
+ * leases, the largest groups identify the applications that create them.
  */
-final class LeaseGroups {
+final class LeaseSummary {
+
+    /** The most leases listed with keys, and again without keys. Some clients create a lease for every write. */
+    private static final int MAX_LEASES_SHOWN = 20;
+
+    /** The lease count at which the groups are shown, because the listed leases are no longer representative. */
+    private static final int MIN_LEASES_FOR_GROUPS = 1000;
 
     private static final int MAX_GROUPS_SHOWN = 10;
 
@@ -24,14 +30,22 @@ final class LeaseGroups {
 
     private final Map<Group, Long> leaseCounts = new HashMap<>();
 
-    /** Counts a lease, unless its details are unavailable. */
-    void add(LeaseView lease) {
+    private long withKeys;
+    private long withoutKeys;
+    private long unknown;
+
+    /** Counts a lease, and returns whether it should be listed. */
+    boolean add(LeaseView lease) {
         List<String> keys = lease.keys();
+        if (keys == null) {
+            return ++unknown <= MAX_LEASES_SHOWN;
+        }
         Long grantedSeconds = lease.grantedSeconds();
-        if (keys != null && grantedSeconds != null) {
+        if (grantedSeconds != null) {
             String prefix = keys.isEmpty() ? "(no keys)" : prefix(KeyPrinter.formatKey(keys.get(0)));
             leaseCounts.merge(new Group(grantedSeconds, prefix), 1L, Long::sum);
         }
+        return (keys.isEmpty() ? ++withoutKeys : ++withKeys) <= MAX_LEASES_SHOWN;
     }
 
     /** Returns the prefix to group by. It excludes the last segment of the key, which is usually unique. */
@@ -43,10 +57,21 @@ final class LeaseGroups {
         return end == 0 ? "(no prefix)" : key.substring(0, end);
     }
 
-    /** Returns a table of the largest groups, preceded by an empty line. Returns no lines if there are no groups. */
+    /** Returns the totals and, if there are many leases, a table of the largest groups. */
     List<String> lines() {
-        if (leaseCounts.isEmpty()) {
-            return List.of();
+        long total = withKeys + withoutKeys + unknown;
+        boolean truncated = Math.max(unknown, Math.max(withKeys, withoutKeys)) > MAX_LEASES_SHOWN;
+        String totals = total
+                + (total == 1 ? " lease (" : " leases (")
+                + withKeys
+                + " with keys, "
+                + withoutKeys
+                + " without"
+                + (unknown == 0 ? "" : ", " + unknown + " unknown")
+                + ")."
+                + (truncated ? " Add -o json to list all of them." : "");
+        if (total < MIN_LEASES_FOR_GROUPS || leaseCounts.isEmpty()) {
+            return List.of(totals);
         }
         Table table = new Table("LEASES", "GRANTED", "KEY PREFIX");
         leaseCounts.entrySet().stream()
@@ -60,7 +85,7 @@ final class LeaseGroups {
                         Durations.formatCompact(
                                 Duration.ofSeconds(entry.getKey().grantedSeconds())),
                         entry.getKey().prefix()));
-        return Stream.concat(Stream.of("", "Largest groups of leases:"), table.lines().stream())
+        return Stream.concat(Stream.of(totals, "", "Largest groups of leases:"), table.lines().stream())
                 .toList();
     }
 }
