@@ -23,7 +23,7 @@ public abstract class Operation {
     protected final MemberLifecycle lifecycle;
     protected final SafeStop stop;
 
-    /** Creates the operation, which has no effect until {@link #run} or {@link #dryRun} is called. */
+    /** Creates the operation, which has no effect until {@link #execute} is called. */
     @SuppressWarnings("this-escape") // The gates are evaluated only when the operation runs.
     protected Operation(OperationRun run, OperationServices services) {
         this.run = run;
@@ -39,11 +39,25 @@ public abstract class Operation {
         return services.gates().checkStop(stage);
     }
 
-    /** Runs the whole procedure. The restart lock has been released when this method returns. */
-    public abstract OperationResult run() throws InterruptedException;
+    /** Carries out the request, or its dry run. The restart lock has been released when this method returns. */
+    public final OperationResult execute() throws InterruptedException {
+        Optional<OperationResult> earlyResult = findEarlyResult();
+        if (earlyResult.isPresent()) {
+            return earlyResult.get();
+        }
+        return run.request().dryRun() ? dryRun() : run();
+    }
+
+    /** Returns the result of a request that ends before its gates are checked, usually because it has nothing to do. */
+    protected Optional<OperationResult> findEarlyResult() throws InterruptedException {
+        return Optional.empty();
+    }
+
+    /** Runs the whole procedure. */
+    protected abstract OperationResult run() throws InterruptedException;
 
     /** Evaluates the gates of the operation without changing anything. */
-    public OperationResult dryRun() {
+    protected OperationResult dryRun() throws InterruptedException {
         enterDryRun();
         return dryRunResult(checkGates(GateStage.withoutLock(run)));
     }

@@ -80,7 +80,7 @@ public final class JoinOperation extends MemberReplacement {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         if (run.checkpoint().isCommittedMembershipChange()) {
             run.events().setTargetCluster(run.node().cluster());
             return super.run();
@@ -426,7 +426,7 @@ public final class JoinOperation extends MemberReplacement {
 
     /** Lists the cluster's members, checks the gates and reports the planned steps. */
     @Override
-    public OperationResult dryRun() {
+    protected OperationResult dryRun() {
         enterDryRun();
         Evaluation evaluation = gateCheck.evaluate(GateStage.withoutLock(run));
         evaluation.cluster().ifPresent(this::reportCluster);

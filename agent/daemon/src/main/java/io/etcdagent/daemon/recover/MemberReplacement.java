@@ -182,7 +182,7 @@ abstract class MemberReplacement extends ResumableOperation {
     // ---- the procedure ----
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         if (run.checkpoint().isCommittedMembershipChange()) {
             return resume();
         }

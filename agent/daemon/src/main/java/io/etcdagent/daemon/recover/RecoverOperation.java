@@ -377,7 +377,7 @@ public final class RecoverOperation extends MemberReplacement {
 
     /** Checks the gates and reports the planned steps. If the recovery can proceed, also says how old the backup is. */
     @Override
-    public OperationResult dryRun() {
+    protected OperationResult dryRun() throws InterruptedException {
         OperationResult result = super.dryRun();
         observeContext().ifPresent(this::reportPlan);
         if (result.state() != OperationState.SUCCEEDED

@@ -34,11 +34,7 @@ public final class RebootStopOperation extends StopOperation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
-        Optional<OperationResult> skipped = skipUnlessRequired();
-        if (skipped.isPresent()) {
-            return skipped.get();
-        }
+    protected OperationResult run() throws InterruptedException {
         boolean afterCommand = run.findUnfinishedPredecessor()
                 .filter(stopped -> stopped.isContinuedBy(run.request()))
                 .isPresent();
@@ -46,11 +42,7 @@ public final class RebootStopOperation extends StopOperation {
     }
 
     @Override
-    public OperationResult dryRun() {
-        return skipUnlessRequired().orElseGet(super::dryRun);
-    }
-
-    private Optional<OperationResult> skipUnlessRequired() {
+    protected Optional<OperationResult> findEarlyResult() {
         if (!run.request().ifRequired()) {
             return Optional.empty();
         }

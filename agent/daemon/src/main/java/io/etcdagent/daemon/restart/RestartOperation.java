@@ -20,11 +20,7 @@ public final class RestartOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
-        Optional<OperationResult> earlyResult = findEarlyResult();
-        if (earlyResult.isPresent()) {
-            return earlyResult.get();
-        }
+    protected OperationResult run() throws InterruptedException {
         try {
             stop.acquireLock();
             stop.awaitGates();
@@ -37,16 +33,12 @@ public final class RestartOperation extends Operation {
         }
     }
 
-    @Override
-    public OperationResult dryRun() {
-        return findEarlyResult().orElseGet(super::dryRun);
-    }
-
     /**
      * Returns a result if a conditional restart is unnecessary or its condition cannot be checked, or empty if the
      * restart should proceed.
      */
-    private Optional<OperationResult> findEarlyResult() {
+    @Override
+    protected Optional<OperationResult> findEarlyResult() {
         if (!run.request().ifRequired()) {
             return Optional.empty();
         }

@@ -56,7 +56,7 @@ public final class StartOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         OperationCheckpoint stopped = run.findUnfinishedPredecessor()
                 .filter(checkpoint ->
                         checkpoint.kind().isStop() && checkpoint.needsExplicitStart() && !checkpoint.isStopForRebuild())

@@ -25,7 +25,7 @@ public sealed class StopOperation extends Operation permits RebootStopOperation,
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         try {
             stop.acquireLock();
             stop.awaitGates();

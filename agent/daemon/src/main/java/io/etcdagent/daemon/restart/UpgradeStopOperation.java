@@ -47,22 +47,6 @@ public final class UpgradeStopOperation extends StopOperation {
                 .orElseThrow();
     }
 
-    @Override
-    public OperationResult run() throws InterruptedException {
-        Optional<OperationResult> skipped = skipIfUpgraded();
-        return skipped.isPresent() ? skipped.get() : super.run();
-    }
-
-    @Override
-    public OperationResult dryRun() {
-        try {
-            return skipIfUpgraded().orElseGet(super::dryRun);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return OperationResult.refused(run.request().kind(), List.of());
-        }
-    }
-
     /** Adds the gates of the upgrade, except to the recheck before the stop, which has to be quick. */
     @Override
     protected List<GateView> checkGates(GateStage stage) {
@@ -82,7 +66,8 @@ public final class UpgradeStopOperation extends StopOperation {
      * Returns empty unless the member runs the target version, and nothing is wrong that the gates would name. If its binary was
      * replaced since, as by configuration management, its next start might fail once the cluster version has risen.
      */
-    private Optional<OperationResult> skipIfUpgraded() throws InterruptedException {
+    @Override
+    protected Optional<OperationResult> findEarlyResult() throws InterruptedException {
         ClusterView cluster = observer.observeCluster();
         Map<Member, EtcdVersion> versions = UpgradePath.versions(cluster);
         boolean runsTarget =

@@ -28,7 +28,7 @@ public final class FutureJoinCheck extends Operation {
     }
 
     @Override
-    public OperationResult run() {
+    protected OperationResult run() throws InterruptedException {
         return dryRun();
     }
 

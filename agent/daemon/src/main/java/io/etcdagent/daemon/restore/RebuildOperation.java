@@ -113,7 +113,7 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         boolean resumed = run.checkpoint().isCommittedMembershipChange();
         Uploads.Hold copy = restore.uploads().hold(run.request());
         try {
@@ -604,16 +604,7 @@ public final class RebuildOperation extends ResumableOperation {
 
     /** Checks the gates and reports the state of each member and the planned steps. */
     @Override
-    public OperationResult dryRun() {
-        try {
-            return reportPlan();
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return OperationResult.of(OperationState.CANCELED, "The dry run was interrupted.");
-        }
-    }
-
-    private OperationResult reportPlan() throws InterruptedException {
+    protected OperationResult dryRun() throws InterruptedException {
         OperationEvents events = run.events();
         enterDryRun();
         checkBackup();

@@ -34,7 +34,7 @@ public final class RebuildReleaseOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         OperationStore store = services.coordination().store();
         try {
             if (store.mayHaveCommittedRebuild() || hasNewCluster()) {

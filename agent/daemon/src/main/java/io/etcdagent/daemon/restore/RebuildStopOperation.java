@@ -46,7 +46,7 @@ public final class RebuildStopOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         // A checkpoint before the stop would displace that of an unfinished restart, which a crash must still complete.
         run.events().enterPhase(Phase.CHECK, "running the safety checks");
         List<GateView> failedGates = Gate.failed(checkGates(GateStage.withoutLock(run)));

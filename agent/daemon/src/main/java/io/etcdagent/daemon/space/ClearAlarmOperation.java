@@ -83,7 +83,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         try {
             run.enterPhase(Phase.CHECK, "running the safety checks");
             ClusterView initialCluster = requireGates();
@@ -109,7 +109,7 @@ public final class ClearAlarmOperation extends Operation {
 
     /** Checks the gates and reports the plan. */
     @Override
-    public OperationResult dryRun() {
+    protected OperationResult dryRun() {
         enterDryRun();
         try {
             ClusterView cluster = requireGates();

@@ -85,18 +85,17 @@ public final class DefragmentOperation extends Operation {
     }
 
     @Override
-    public OperationResult dryRun() {
-        return findEarlyResult().orElseGet(() -> {
+    protected OperationResult dryRun() throws InterruptedException {
             OperationResult result = super.dryRun();
             return result.state() == OperationState.SUCCEEDED
                     ? result.withDetail(offline.choose(GateStage.withoutLock(run))
                             .describe(run.node().memberName()))
                     : result;
-        });
     }
 
     /** Returns the result if the member is skipped or refused. One that does not respond is neither, so that the gates say what is wrong. */
-    private Optional<OperationResult> findEarlyResult() {
+    @Override
+    protected Optional<OperationResult> findEarlyResult() {
         ClusterView cluster = observer.observeCluster();
         String name = run.node().memberName();
         MemberStatus status = cluster.localStatus().orElse(null);
@@ -129,11 +128,7 @@ public final class DefragmentOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
-        Optional<OperationResult> earlyResult = findEarlyResult();
-        if (earlyResult.isPresent()) {
-            return earlyResult.get();
-        }
+    protected OperationResult run() throws InterruptedException {
         try {
             stop.acquireLock();
             stop.awaitGates();
@@ -263,7 +258,6 @@ public final class DefragmentOperation extends Operation {
      * @param error the error of the call, or empty if it succeeded
      */
     record DefragmentOutcome(long sizeBefore, Optional<Long> sizeAfter, Optional<String> error) {
-
         private boolean isSuccessful() {
             return error.isEmpty() || (sizeAfter.isPresent() && sizeAfter.get() < sizeBefore);
         }

@@ -641,7 +641,7 @@ public final class Operations implements AutoCloseable {
             if (affectsDependents(operation.run.request())) {
                 dependents.remember(/* continuing= */ !(pendingWork() instanceof PendingWork.None));
             }
-            return operation.run.request().dryRun() ? operation.dryRun() : operation.run();
+            return operation.execute();
         } catch (RuntimeException e) {
             log.error("Operation {} failed with an internal error", operation.run.id(), e);
             return OperationResult.unfinished(

@@ -56,7 +56,7 @@ public final class LeaveOperation extends MembershipOperation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         try {
             Optional<ClusterView> remainingCluster =
                     run.checkpoint().isCommittedMembershipChange() ? resume() : checkAndRemove();

@@ -70,7 +70,7 @@ abstract class MembershipOperation extends ResumableOperation {
     abstract List<String> describePlan(ClusterView cluster);
 
     @Override
-    public OperationResult dryRun() {
+    protected OperationResult dryRun() {
         enterDryRun();
         GateStage stage = GateStage.withoutLock(run);
         GateInput input = collect(stage);

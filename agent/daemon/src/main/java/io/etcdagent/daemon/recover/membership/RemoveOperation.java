@@ -46,7 +46,7 @@ public final class RemoveOperation extends MembershipOperation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         try {
             ReplacementPlan plan = run.checkpoint().replacement();
             if (plan != null) {

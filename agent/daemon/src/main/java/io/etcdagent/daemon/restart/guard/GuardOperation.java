@@ -33,7 +33,7 @@ public final class GuardOperation extends Operation {
     }
 
     @Override
-    public OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws InterruptedException {
         Notice success = Notice.of(run.node().label() + " can be stopped now.");
         try {
             // Crash recovery runs on this thread, so it sees the pending job before it could remove the record.

@@ -472,7 +472,6 @@ class CrashRecoveryIT {
      */
     @Test
     void resumeRecovery_memberAlreadyReplaced_doesNotStopEtcd(@TempDir Path directory) throws Exception {
-
         memberHealthy = true;
         Time acceleratedTime = new AcceleratedTime(now::get, duration -> now.addAndGet(duration.toNanos()));
         new WalWriter(
@@ -510,7 +509,7 @@ class CrashRecoveryIT {
 
     private OperationResult resumeRecovery(OperationCheckpoint checkpoint, TestEngine engine)
             throws InterruptedException {
-        return engine.newOperation(checkpoint).run();
+        return engine.newOperation(checkpoint).execute();
     }
 
     private OperationRun newRecoveryRun() {
