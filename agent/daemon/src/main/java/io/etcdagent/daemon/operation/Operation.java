@@ -45,7 +45,16 @@ public abstract class Operation {
         if (earlyResult.isPresent()) {
             return earlyResult.get();
         }
-        return run.request().dryRun() ? dryRun() : run();
+        if (run.request().dryRun()) {
+            return dryRun();
+        }
+        try {
+            return run();
+        } catch (OperationAbortedException e) {
+            return abort(e);
+        } finally {
+            stop.releaseLock();
+        }
     }
 
     /** Returns the result of a request that ends before its gates are checked, usually because it has nothing to do. */
@@ -53,8 +62,13 @@ public abstract class Operation {
         return Optional.empty();
     }
 
-    /** Runs the whole procedure. */
-    protected abstract OperationResult run() throws InterruptedException;
+    /** Runs the whole procedure. It may leave the restart lock held, which {@link #execute} releases. */
+    protected abstract OperationResult run() throws OperationAbortedException, InterruptedException;
+
+    /** Undoes a procedure that was aborted. The restart lock, if it was acquired, is still held. */
+    protected OperationResult abort(OperationAbortedException cause) {
+        return run.undo(cause);
+    }
 
     /** Evaluates the gates of the operation without changing anything. */
     protected OperationResult dryRun() throws InterruptedException {

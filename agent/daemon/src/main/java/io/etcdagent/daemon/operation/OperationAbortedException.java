@@ -10,7 +10,7 @@ import java.util.function.Function;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Thrown to end an operation before its point of no return. The caller must then call {@link OperationRun#undo}.
+ * Thrown to end an operation before its point of no return. {@link Operation#abort} then undoes it.
  *
  * <p>The factory methods take only the cause. The outcome, such as "Restart failed. Nothing was stopped.", is added by
  * this class.

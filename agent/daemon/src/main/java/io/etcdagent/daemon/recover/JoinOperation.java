@@ -80,7 +80,7 @@ public final class JoinOperation extends MemberReplacement {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
         if (run.checkpoint().isCommittedMembershipChange()) {
             run.events().setTargetCluster(run.node().cluster());
             return super.run();
@@ -175,7 +175,7 @@ public final class JoinOperation extends MemberReplacement {
     }
 
     @Override
-    OperationResult abort(OperationAbortedException cause) {
+    protected OperationResult abort(OperationAbortedException cause) {
         OperationResult result = cause.toResult(OperationKind.JOIN);
         if (run.checkpoint().join() == null) {
             return result;

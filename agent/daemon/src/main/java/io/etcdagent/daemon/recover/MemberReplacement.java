@@ -139,7 +139,8 @@ abstract class MemberReplacement extends ResumableOperation {
     abstract ReplacementPlan prepare() throws OperationAbortedException, InterruptedException;
 
     /** Undoes {@link #prepare}. Neither the members nor the data have been changed. */
-    abstract OperationResult abort(OperationAbortedException cause);
+    @Override
+    protected abstract OperationResult abort(OperationAbortedException cause);
 
     /** Checks that the member to remove is still dead after an interruption. Returns the attempt's result if not. */
     abstract Optional<OperationResult> recheckRemoval() throws InterruptedException;
@@ -182,17 +183,8 @@ abstract class MemberReplacement extends ResumableOperation {
     // ---- the procedure ----
 
     @Override
-    protected OperationResult run() throws InterruptedException {
-        if (run.checkpoint().isCommittedMembershipChange()) {
-            return resume();
-        }
-        try {
-            return start(prepare());
-        } catch (OperationAbortedException e) {
-            return abort(e);
-        } finally {
-            stop.releaseLock();
-        }
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
+        return run.checkpoint().isCommittedMembershipChange() ? resume() : start(prepare());
     }
 
     /** Starts the replacement. This is the point of no return. */

@@ -109,7 +109,7 @@ public final class RecoverOperation extends MemberReplacement {
     }
 
     @Override
-    OperationResult abort(OperationAbortedException cause) {
+    protected OperationResult abort(OperationAbortedException cause) {
         memberData.removeStartInhibitor(run.id());
         return undoAndRestart(cause);
     }

@@ -34,7 +34,7 @@ public final class RebootStopOperation extends StopOperation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
         boolean afterCommand = run.findUnfinishedPredecessor()
                 .filter(stopped -> stopped.isContinuedBy(run.request()))
                 .isPresent();

@@ -20,17 +20,11 @@ public final class RestartOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
-        try {
-            stop.acquireLock();
-            stop.awaitGates();
-            Optional<String> failure = stop.stopForRestart();
-            return lifecycle.startAndVerify(run, failure.orElse(null));
-        } catch (OperationAbortedException e) {
-            return run.undo(e);
-        } finally {
-            stop.releaseLock();
-        }
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
+        stop.acquireLock();
+        stop.awaitGates();
+        Optional<String> failure = stop.stopForRestart();
+        return lifecycle.startAndVerify(run, failure.orElse(null));
     }
 
     /**

@@ -25,32 +25,26 @@ public sealed class StopOperation extends Operation permits RebootStopOperation,
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
-        try {
-            stop.acquireLock();
-            stop.awaitGates();
-            if (!run.request().kind().beginsRestart()) {
-                warnOfNextStart();
-            }
-            stop.transferLeadership();
-            run.recordInvocationId();
-            stop.writeRecord();
-            stop.disarmRescueTimer();
-            run.enterPhase(Phase.STOP, "stopping etcd");
-            stop.recheckAndCommit();
-            Optional<String> failure = stop.stopEtcd();
-            if (failure.isPresent()) {
-                // etcd is in an undefined state that is not safe for maintenance, so revert the stop.
-                return lifecycle.startAndVerify(run, failure.get());
-            }
-            // The checkpoint remains in the running state until a start replaces it.
-            run.advance(Phase.STOPPED, "recording that the member is stopped for maintenance");
-            return stopped();
-        } catch (OperationAbortedException e) {
-            return run.undo(e);
-        } finally {
-            stop.releaseLock();
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
+        stop.acquireLock();
+        stop.awaitGates();
+        if (!run.request().kind().beginsRestart()) {
+            warnOfNextStart();
         }
+        stop.transferLeadership();
+        run.recordInvocationId();
+        stop.writeRecord();
+        stop.disarmRescueTimer();
+        run.enterPhase(Phase.STOP, "stopping etcd");
+        stop.recheckAndCommit();
+        Optional<String> failure = stop.stopEtcd();
+        if (failure.isPresent()) {
+            // etcd is in an undefined state that is not safe for maintenance, so revert the stop.
+            return lifecycle.startAndVerify(run, failure.get());
+        }
+        // The checkpoint remains in the running state until a start replaces it.
+        run.advance(Phase.STOPPED, "recording that the member is stopped for maintenance");
+        return stopped();
     }
 
     /** Reports what the preflight finds. It refuses nothing, because the operator may be stopping etcd to fix that. */

@@ -83,28 +83,24 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
-        try {
-            run.enterPhase(Phase.CHECK, "running the safety checks");
-            ClusterView initialCluster = requireGates();
-            quota = storage.quota().get();
-            reportPlan(initialCluster);
-            compactIfNeeded(initialCluster);
-            int defragmentedCount = defragmentAll();
-            if (!diskSpaceFailures.isEmpty()) {
-                Step raiseQuota = new SpacePlanner(initialCluster, quota)
-                        .raiseQuota(localEtcd.spelling().supervisor());
-                Notice notice = notClearedNotice(
-                                "Some members may not have enough disk space to defragment.", defragmentedCount)
-                        .withDetail("Free up disk space on those hosts, or raise the quota.")
-                        .withNext(spell(raiseQuota.afterClause("To raise the quota")))
-                        .withNext(spell(RETRY));
-                throw OperationAbortedException.incomplete(notice, diskSpaceFailures);
-            }
-            return disarm(recheckGates(defragmentedCount), totalSize(initialCluster));
-        } catch (OperationAbortedException e) {
-            return run.undo(e);
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
+        run.enterPhase(Phase.CHECK, "running the safety checks");
+        ClusterView initialCluster = requireGates();
+        quota = storage.quota().get();
+        reportPlan(initialCluster);
+        compactIfNeeded(initialCluster);
+        int defragmentedCount = defragmentAll();
+        if (!diskSpaceFailures.isEmpty()) {
+            Step raiseQuota = new SpacePlanner(initialCluster, quota)
+                    .raiseQuota(localEtcd.spelling().supervisor());
+            Notice notice = notClearedNotice(
+                            "Some members may not have enough disk space to defragment.", defragmentedCount)
+                    .withDetail("Free up disk space on those hosts, or raise the quota.")
+                    .withNext(spell(raiseQuota.afterClause("To raise the quota")))
+                    .withNext(spell(RETRY));
+            throw OperationAbortedException.incomplete(notice, diskSpaceFailures);
         }
+        return disarm(recheckGates(defragmentedCount), totalSize(initialCluster));
     }
 
     /** Checks the gates and reports the plan. */

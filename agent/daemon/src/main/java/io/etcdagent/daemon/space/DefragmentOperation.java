@@ -128,21 +128,15 @@ public final class DefragmentOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
-        try {
-            stop.acquireLock();
-            stop.awaitGates();
-            method = run.poller(STOP_GATE_INTERVAL)
-                    .poll(
-                            run.time().after(STOP_GATE_TIMEOUT),
-                            () -> offline.choose(stop.lockedStage()),
-                            chosen -> chosen != DefragmentMethod.STOP_REFUSED);
-            return method == DefragmentMethod.OFFLINE ? runOffline() : runOnline();
-        } catch (OperationAbortedException e) {
-            return run.undo(e);
-        } finally {
-            stop.releaseLock();
-        }
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
+        stop.acquireLock();
+        stop.awaitGates();
+        method = run.poller(STOP_GATE_INTERVAL)
+                .poll(
+                        run.time().after(STOP_GATE_TIMEOUT),
+                        () -> offline.choose(stop.lockedStage()),
+                        chosen -> chosen != DefragmentMethod.STOP_REFUSED);
+        return method == DefragmentMethod.OFFLINE ? runOffline() : runOnline();
     }
 
     private OperationResult runOffline() throws OperationAbortedException, InterruptedException {

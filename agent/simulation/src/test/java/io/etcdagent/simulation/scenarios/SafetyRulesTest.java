@@ -199,9 +199,7 @@ class SafetyRulesTest {
                     "an aborted restart is undone before the lock is released",
                     Simulation.ABORTED_RESTART,
                     new Mutation(
-                            "restart/RestartOperation",
-                            "return run.undo(e);",
-                            "stop.releaseLock(); return run.undo(e);")),
+                            "operation/Operation", "return abort(e);", "stop.releaseLock(); return abort(e);")),
             new Rule(
                     "the guard's record is kept while a job is pending",
                     Simulation.GUARD_KILLS,

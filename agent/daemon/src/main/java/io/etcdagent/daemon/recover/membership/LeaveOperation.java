@@ -56,16 +56,10 @@ public final class LeaveOperation extends MembershipOperation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
-        try {
-            Optional<ClusterView> remainingCluster =
-                    run.checkpoint().isCommittedMembershipChange() ? resume() : checkAndRemove();
-            return remainingCluster.isPresent() ? decommission(remainingCluster.get()) : unconfirmedRemoval();
-        } catch (OperationAbortedException e) {
-            return run.undo(e);
-        } finally {
-            stop.releaseLock();
-        }
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
+        Optional<ClusterView> remainingCluster =
+                run.checkpoint().isCommittedMembershipChange() ? resume() : checkAndRemove();
+        return remainingCluster.isPresent() ? decommission(remainingCluster.get()) : unconfirmedRemoval();
     }
 
     private Optional<ClusterView> checkAndRemove() throws OperationAbortedException, InterruptedException {

@@ -46,27 +46,21 @@ public final class RemoveOperation extends MembershipOperation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
-        try {
-            ReplacementPlan plan = run.checkpoint().replacement();
-            if (plan != null) {
-                MemberId id = plan.removed().orElseThrow();
-                return finish(id, "Member " + id.hex(), resumeRemoval(id));
-            }
-            stop.acquireLock();
-            stop.awaitGates();
-            Member member = target();
-            ensureRecord(member.id());
-            run.updateCheckpoint(checkpoint ->
-                    checkpoint.withReplacement(new ReplacementPlan(member.id().hex(), null, false)));
-            run.enterPhase(Phase.REMOVE, "removing " + member.label() + " from the cluster");
-            stop.recheckAndCommit();
-            return finish(member.id(), member.label(), removeMember(member.id()));
-        } catch (OperationAbortedException e) {
-            return run.undo(e);
-        } finally {
-            stop.releaseLock();
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
+        ReplacementPlan plan = run.checkpoint().replacement();
+        if (plan != null) {
+            MemberId id = plan.removed().orElseThrow();
+            return finish(id, "Member " + id.hex(), resumeRemoval(id));
         }
+        stop.acquireLock();
+        stop.awaitGates();
+        Member member = target();
+        ensureRecord(member.id());
+        run.updateCheckpoint(checkpoint ->
+                checkpoint.withReplacement(new ReplacementPlan(member.id().hex(), null, false)));
+        run.enterPhase(Phase.REMOVE, "removing " + member.label() + " from the cluster");
+        stop.recheckAndCommit();
+        return finish(member.id(), member.label(), removeMember(member.id()));
     }
 
     private OperationResult finish(MemberId member, String label, Optional<ClusterView> remainingCluster) {

@@ -33,7 +33,7 @@ public final class GuardOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
         Notice success = Notice.of(run.node().label() + " can be stopped now.");
         try {
             // Crash recovery runs on this thread, so it sees the pending job before it could remove the record.
@@ -47,18 +47,12 @@ public final class GuardOperation extends Operation {
             return OperationAbortedException.failed(e).toResult(run.request().kind());
         }
 
-        try {
-            stop.acquireLock();
-            stop.writeRecord();
-            stop.recheckAndCommit();
-            // Before the job is released, because the agent must find the record after a crash or a reboot.
-            run.enterPhase(Phase.STOPPED, "marking the member as ready to stop");
-            return OperationResult.of(OperationState.SUCCEEDED, success);
-        } catch (OperationAbortedException e) {
-            return run.undo(e);
-        } finally {
-            stop.releaseLock();
-        }
+        stop.acquireLock();
+        stop.writeRecord();
+        stop.recheckAndCommit();
+        // Before the job is released, because the agent must find the record after a crash or a reboot.
+        run.enterPhase(Phase.STOPPED, "marking the member as ready to stop");
+        return OperationResult.of(OperationState.SUCCEEDED, success);
     }
 
     @Override
