@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.operation;
 
-import io.etcdagent.daemon.host.systemd.UnitException;
-import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
@@ -99,16 +97,6 @@ public abstract class Operation {
                 ? OperationResult.of(OperationState.SUCCEEDED, "Dry run: all gates pass. " + noChange)
                 : OperationResult.of(OperationState.REFUSED, refusal + noChange);
         return result.withGates(gates);
-    }
-
-    /** Returns the unit's state, or empty if it is unreadable. Unlike an observation, does not wait for the members. */
-    protected final Optional<UnitState> readUnit() {
-        try {
-            return Optional.of(localEtcd.unit().state());
-        } catch (UnitException ignored) {
-            // The gates report this error.
-            return Optional.empty();
-        }
     }
 
     /** Returns a step as it is spelled for this host. */

@@ -128,7 +128,7 @@ public final class RecoverOperation extends MemberReplacement {
         Deadline deadline = run.time().after(RESTART_LOOP_TIMEOUT);
         Deadline containerDeadline = run.time().after(CONTAINER_LOOP_TIMEOUT);
         while (true) {
-            Optional<UnitState> before = readUnit();
+            Optional<UnitState> before = localEtcd.unit().findState();
             Evaluation evaluation = evaluate(stage);
             List<GateView> gates = evaluation.gates();
             if ((evaluation.wrapped() ? containerDeadline : deadline).isExpired()
@@ -156,7 +156,7 @@ public final class RecoverOperation extends MemberReplacement {
                 && before.filter(UnitState::isAutoRestarting).isPresent();
         return hasLocalFailure(evaluation.gates())
                 && ((evaluation.observation().isInRestartLoop() && !betweenAttempts)
-                        || readUnit()
+                        || localEtcd.unit().findState()
                                 .filter(after -> !before.equals(Optional.of(after)))
                                 .isPresent());
     }

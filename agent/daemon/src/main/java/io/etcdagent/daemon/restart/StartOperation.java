@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.host.files.FileErrors;
-import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
@@ -170,10 +169,6 @@ public final class StartOperation extends Operation {
     }
 
     private boolean isUnitActive() {
-        try {
-            return localEtcd.unit().state().isActive();
-        } catch (UnitException ignored) {
-            return false;
-        }
+        return localEtcd.unit().findState().filter(UnitState::isActive).isPresent();
     }
 }

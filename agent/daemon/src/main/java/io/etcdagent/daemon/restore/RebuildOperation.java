@@ -609,7 +609,7 @@ public final class RebuildOperation extends ResumableOperation {
         enterDryRun();
         checkBackup();
         if (backup.isEmpty()
-                && readUnit().filter(UnitState::isDown).isPresent()
+                && localEtcd.unit().findState().filter(UnitState::isDown).isPresent()
                 && restoredData.source(backup).isReadable()) {
             checkIntegrity();
         }

@@ -3,7 +3,7 @@ package io.etcdagent.daemon.rollout;
 import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.Coordination;
@@ -99,7 +99,6 @@ final class RolloutWorker {
 
     /** Cancels the current step if possible, because a rollout that cannot be read may have been paused or aborted. */
     void observeUnreadable() {
-
         findOperation().ifPresent(events -> cancel(events.view(), "the rollout cannot be read"));
     }
 
@@ -370,11 +369,7 @@ final class RolloutWorker {
     }
 
     private Optional<String> invocationId() {
-        try {
-            return localEtcd.unit().state().invocationId();
-        } catch (UnitException e) {
-            return Optional.empty();
-        }
+        return localEtcd.unit().findState().flatMap(UnitState::invocationId);
     }
 
     private void report(Rollout rollout, RolloutMemberView localMember, RolloutMemberState state, Notice notice)

@@ -20,6 +20,15 @@ public interface EtcdUnit {
     /** Returns the current state of the unit. */
     UnitState state() throws UnitException;
 
+    /** Returns the current state, or empty if it is unreadable. For callers that need not report the error. */
+    default Optional<UnitState> findState() {
+        try {
+            return Optional.of(state());
+        } catch (UnitException ignored) {
+            return Optional.empty();
+        }
+    }
+
     /**
      * Verifies that the agent can stop and start etcd. Afterward, no earlier request is still on its way to the service
      * manager, including one of a dead agent.

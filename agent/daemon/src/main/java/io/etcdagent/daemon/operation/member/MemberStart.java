@@ -192,19 +192,11 @@ public final class MemberStart {
     }
 
     private void startIfCrashed() {
-        if (hasCrashed()) {
+        if (unit.findState().map(UnitState::activeState).orElse(null) == ActiveState.FAILED) {
             startIfNotRunning();
         }
         if (unsafeStart == null && !startRefused) {
             timer.renewIfDue();
-        }
-    }
-
-    private boolean hasCrashed() {
-        try {
-            return unit.state().activeState() == ActiveState.FAILED;
-        } catch (UnitException ignored) {
-            return false;
         }
     }
 
