@@ -151,7 +151,7 @@ final class RolloutWorker {
 
     /** Starts the step of the local member. Returns false if it cannot start yet, after reporting the reason. */
     private boolean startStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
-        Optional<String> invocationId = invocationId();
+        Optional<String> invocationId = localEtcd.unit().findState().flatMap(UnitState::invocationId);
         Optional<Notice> blocker = blocker();
         if (blocker.isEmpty()) {
             // Another disruption, such as a reboot of another host, would fail a gate, which would fail this step.
@@ -348,9 +348,7 @@ final class RolloutWorker {
                     .store()
                     .read()
                     .flatMap(checkpoint -> checkpoint.findOutcomeOfRestart(stopped))
-                    .orElseGet(() -> invocationId().equals(Optional.of(stopped))
-                            ? OperationOutcome.NO_EFFECT
-                            : OperationOutcome.UNKNOWN);
+                    .orElse(OperationOutcome.UNKNOWN);
         } catch (OperationStoreException e) {
             log.warn("{}", e.getMessage());
             return OperationOutcome.UNKNOWN;
@@ -366,10 +364,6 @@ final class RolloutWorker {
         }
         PendingWork pendingWork = operations.pendingWork();
         return pendingWork instanceof PendingWork.None ? Optional.empty() : Optional.of(pendingWork.notice());
-    }
-
-    private Optional<String> invocationId() {
-        return localEtcd.unit().findState().flatMap(UnitState::invocationId);
     }
 
     private void report(Rollout rollout, RolloutMemberView localMember, RolloutMemberState state, Notice notice)
