@@ -95,9 +95,7 @@ final class RolloutPlanner {
      * Starts the rollout if no other one is active and all gates pass. A retried request returns the rollout that the
      * first attempt started. A rollout that has nothing to do is returned as finished, and is not stored.
      */
-    Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
-            throws RequestRefusedException {
-        try {
+    Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key) throws RequestRefusedException, CoordinationException {
             // Read first, so that the transaction fails if another rollout is started during the following reads.
             long pointerRevision = store.pointerRevision();
             Optional<Rollout> duplicate = findDuplicate(key);
@@ -121,9 +119,6 @@ final class RolloutPlanner {
             // Another rollout may have been started meanwhile, by a retry of this request or by another caller.
             duplicate = findDuplicate(key);
             return duplicate.isPresent() ? duplicate.get() : joinOrRefuse(rollout, findActive(node), failedGates);
-        } catch (CoordinationException e) {
-            throw new RequestRefusedException(Reason.NOT_READY, e);
-        }
     }
 
     /** Returns the active rollout if it does the same, as when the timers of several hosts fire together. */
@@ -149,7 +144,7 @@ final class RolloutPlanner {
     }
 
     /** Returns the rollout that would be started now, with the results of all gates. Does not store it. */
-    RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException {
+    RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException, CoordinationException {
         ClusterView cluster = services.observer().observeCluster();
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
         if (plan.hasNothingToDo()) {
@@ -159,14 +154,10 @@ final class RolloutPlanner {
         gates.add(checkNoOtherRollout(node));
         String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
         Notice notice = Notice.of("Dry run: " + outcome + " Nothing was started.");
-        try {
-            boolean defragments = plan.view().kind() == RolloutKind.DEFRAGMENT
+        boolean defragments = plan.view().kind() == RolloutKind.DEFRAGMENT
                     && Gate.failed(gates).isEmpty();
             return plan.asPlan(
                     defragments ? notice.withDetails(survey.ask(plan.view()).describeMethods()) : notice, gates);
-        } catch (CoordinationException e) {
-            throw new RequestRefusedException(Reason.NOT_READY, e);
-        }
     }
 
     /** Refuses to resume a rolling restart that the preflight of a remaining member would pause again. */
@@ -189,9 +180,7 @@ final class RolloutPlanner {
             LocalNode node,
             RolloutRequest request,
             String requestedBy,
-            Optional<IdempotencyKey> key,
-            ClusterView cluster)
-            throws RequestRefusedException {
+            Optional<IdempotencyKey> key, ClusterView cluster) throws RequestRefusedException, CoordinationException {
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
         List<Member> leftOut = request.members() == null ? findLearnersToLeaveOut(kind, cluster) : List.of();
         List<RolloutMemberView> members = planMembers(request, cluster, leftOut, time.timestamp());
@@ -232,7 +221,7 @@ final class RolloutPlanner {
      * Returns the learners without an agent, or all of them for a defragmentation or without a quorum. A learner needs
      * new settings and versions like any member, but must not hold up the voters.
      */
-    private List<Member> findLearnersToLeaveOut(RolloutKind kind, ClusterView cluster) throws RequestRefusedException {
+    private List<Member> findLearnersToLeaveOut(RolloutKind kind, ClusterView cluster) throws CoordinationException {
         List<Member> learners =
                 cluster.allMembers().stream().filter(Member::learner).toList();
         if (learners.isEmpty()
@@ -240,16 +229,12 @@ final class RolloutPlanner {
                 || cluster.servingVoters().isEmpty()) {
             return learners;
         }
-        try {
-            List<String> missing = awaitAgents(
+        List<String> missing = awaitAgents(
                     learners.stream().map(learner -> learner.id().hex()).toList(),
                     time.after(LEARNER_REGISTRATION_TIMEOUT));
             return learners.stream()
                     .filter(learner -> missing.contains(learner.id().hex()))
                     .toList();
-        } catch (CoordinationException e) {
-            throw new RequestRefusedException(Reason.NOT_READY, e);
-        }
     }
 
     /** Returns the rollout that was started with the same idempotency key. */

@@ -127,9 +127,13 @@ public final class Rollouts implements AutoCloseable {
         LocalNode local = node.get()
                 .orElseThrow(() -> new RequestRefusedException(
                         Reason.NOT_READY, "The local etcd has not responded yet, so its member ID is unknown."));
-        return request.dryRun()
-                ? planner.dryRun(local, request, requestedBy)
-                : onChanged(planner.start(local, request, requestedBy, key));
+        try {
+            return request.dryRun()
+                    ? planner.dryRun(local, request, requestedBy)
+                    : onChanged(planner.start(local, request, requestedBy, key));
+        } catch (CoordinationException e) {
+            throw new RequestRefusedException(Reason.NOT_READY, e);
+        }
     }
 
     /**
