@@ -98,8 +98,7 @@ final class JoinGateCheck {
             // Repeat the slow checks, because acquiring the lock may have taken a long time.
             slowChecks = null;
         }
-        OperationRequest request = stage.request();
-        URI endpoint = URI.create(Objects.requireNonNull(request.endpoint()));
+        URI endpoint = URI.create(Objects.requireNonNull(stage.request().endpoint()));
         HostState host = new HostState(
                 services.observer().observe(),
                 services.localEtcd().configuredMember().orElseThrow(),
@@ -108,16 +107,34 @@ final class JoinGateCheck {
                         ? replacement.inspector().read()
                         : latest().host().data(),
                 services.localEtcd().spelling());
-        try {
-            ClusterView cluster = observeCluster(request, endpoint, host);
-            latest = evaluate(stage, endpoint, host, cluster);
-        } catch (UnusableEndpointException e) {
-            latest = Evaluation.refused(host, e.gate);
-        }
+        latest = evaluateEndpoint(stage, endpoint, host);
         return latest;
     }
 
-    private Evaluation evaluate(GateStage stage, URI endpoint, HostState host, ClusterView cluster) {
+    /** Observes the cluster at the endpoint and evaluates the gates, unless it is unreachable or is not the one to join. */
+    private Evaluation evaluateEndpoint(GateStage stage, URI endpoint, HostState host) {
+        Optional<GateView> serving = checkNotServingOtherCluster(host, endpoint);
+        if (serving.isPresent()) {
+            return Evaluation.refused(host, serving.get());
+        }
+        MemberList list;
+        try {
+            services.connections().get(endpoint).linearizableRead(CALL_TIMEOUT);
+            list = services.connections().get(endpoint).members(CALL_TIMEOUT);
+        } catch (EtcdException e) {
+            return Evaluation.refused(host, JoinGates.unreachable(host, e.getMessage()));
+        }
+        if (expectedClusterId == null) {
+            expectedClusterId = Objects.requireNonNullElse(stage.request().cluster(), list.clusterId().hex());
+        }
+        if (!expectedClusterId.equals(list.clusterId().hex())) {
+            return Evaluation.refused(host, JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId(), host.spelling()));
+        }
+        ClusterView cluster = host.asJoinTarget(replacement.otherClusters().preview(list));
+        return evaluateCluster(stage, endpoint, host, cluster);
+    }
+
+    private Evaluation evaluateCluster(GateStage stage, URI endpoint, HostState host, ClusterView cluster) {
         OperationRequest request = stage.request();
         Optional<String> replace = Optional.ofNullable(request.member());
         Optional<Member> replaced = JoinGates.findReplaced(cluster, replace, host.configuredMember());
@@ -184,50 +201,12 @@ final class JoinGateCheck {
                 : Optional.empty();
     }
 
-    /** Thrown if the endpoint is unreachable or does not belong to the cluster to join. */
-    private static final class UnusableEndpointException extends Exception {
-
-        private static final long serialVersionUID = 1;
-
-        private final transient GateView gate;
-
-        UnusableEndpointException(GateView gate) {
-            super(gate.evidence());
-            this.gate = gate;
-        }
-    }
-
-    private ClusterView observeCluster(OperationRequest request, URI endpoint, HostState host)
-            throws UnusableEndpointException {
-        ClusterView currentCluster = host.observation().cluster();
-        refuseIfServingOtherCluster(currentCluster, endpoint);
-        MemberList list;
-        try {
-            services.connections().get(endpoint).linearizableRead(CALL_TIMEOUT);
-            list = services.connections().get(endpoint).members(CALL_TIMEOUT);
-        } catch (EtcdException e) {
-            throw new UnusableEndpointException(JoinGates.unreachable(host, e.getMessage()));
-        }
-        if (expectedClusterId == null) {
-            expectedClusterId = Objects.requireNonNullElse(
-                    request.cluster(), list.clusterId().hex());
-        }
-        if (!expectedClusterId.equals(list.clusterId().hex())) {
-            throw new UnusableEndpointException(JoinGates.wrongCluster(
-                    endpoint,
-                    expectedClusterId,
-                    list.clusterId(),
-                    services.localEtcd().spelling()));
-        }
-        return host.asJoinTarget(replacement.otherClusters().preview(list));
-    }
-
     /**
      * Refuses an unknown endpoint while the local member serves in a cluster with several voters, so that a caller
      * cannot make its agent send the etcd password to an arbitrary address.
      */
-    private void refuseIfServingOtherCluster(ClusterView currentCluster, URI endpoint)
-            throws UnusableEndpointException {
+    private static Optional<GateView> checkNotServingOtherCluster(HostState host, URI endpoint) {
+ ClusterView currentCluster = host.observation().cluster();
         Member local =
                 currentCluster.localMember().filter(currentCluster::isServing).orElse(null);
         MemberList list = currentCluster.members().orElse(null);
@@ -241,9 +220,9 @@ final class JoinGateCheck {
                                 currentCluster.otherClusters().stream().map(OtherCluster::members))
                         .flatMap(known -> known.members().stream())
                         .noneMatch(member -> member.clientUrls().contains(endpoint))) {
-            throw new UnusableEndpointException(
-                    JoinGates.servingMember(local, list, services.localEtcd().spelling()));
+            return Optional.of(JoinGates.servingMember(local, list, host.spelling()));
         }
+        return Optional.empty();
     }
 
     /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */
