@@ -74,6 +74,8 @@ public final class ClearAlarmOperation extends Operation {
     /** The revision up to which this operation has compacted the history, if it has. */
     private OptionalLong compactedRevision = OptionalLong.empty();
 
+    private int defragmentedCount;
+
     /** The disk space gate failures for members that need defragmentation but were skipped. */
     private final List<GateView> diskSpaceFailures = new ArrayList<>();
 
@@ -89,18 +91,18 @@ public final class ClearAlarmOperation extends Operation {
         quota = storage.quota().get();
         reportPlan(initialCluster);
         compactIfNeeded(initialCluster);
-        int defragmentedCount = defragmentAll();
+        defragmentAll();
         if (!diskSpaceFailures.isEmpty()) {
             Step raiseQuota = new SpacePlanner(initialCluster, quota)
                     .raiseQuota(localEtcd.spelling().supervisor());
-            Notice notice = notClearedNotice(
-                            "Some members may not have enough disk space to defragment.", defragmentedCount)
+            Notice notice = noticeWithCount(
+                            "Some members may not have enough disk space to defragment.")
                     .withDetail("Free up disk space on those hosts, or raise the quota.")
                     .withNext(spell(raiseQuota.afterClause("To raise the quota")))
                     .withNext(spell(RETRY));
             throw OperationAbortedException.incomplete(notice, diskSpaceFailures);
         }
-        return disarm(recheckGates(defragmentedCount), totalSize(initialCluster));
+        return disarm(recheckGates(), totalSize(initialCluster));
     }
 
     /** Checks the gates and reports the plan. */
@@ -119,7 +121,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /** Returns the notice for a failure after the compaction. */
-    private Notice notClearedNotice(String cause, int defragmentedCount) {
+ private Notice noticeWithCount(String cause) {
         return notClearedNotice(cause)
                 .withDetail(defragmentedCount + (defragmentedCount == 1 ? " member was" : " members were")
                         + " defragmented.");
@@ -174,12 +176,12 @@ public final class ClearAlarmOperation extends Operation {
      * Checks the gates again before the next step. The history may already be compacted, so a failed gate fails the
      * operation instead of refusing it.
      */
-    private ClusterView recheckGates(int defragmentedCount) throws OperationAbortedException {
+    private ClusterView recheckGates() throws OperationAbortedException {
         GateInput input = collect();
         List<GateView> failedGates = failedGates(input);
         if (!failedGates.isEmpty()) {
             throw retryableFailure(
-                    notClearedNotice("A gate failed during the operation.", defragmentedCount), failedGates);
+                    noticeWithCount("A gate failed during the operation."), failedGates);
         }
         return input.cluster();
     }
@@ -305,29 +307,26 @@ public final class ClearAlarmOperation extends Operation {
 
     // ---- defragment ----
 
-    /** Defragments the voters one at a time, and returns the number of defragmented members. */
-    private int defragmentAll() throws OperationAbortedException, InterruptedException {
+    /** Defragments the voters one at a time. */
+ private void defragmentAll() throws OperationAbortedException, InterruptedException {
         enterPhaseAfterCompaction(Phase.DEFRAGMENT, "checking which members to defragment");
         Set<MemberId> visited = new HashSet<>();
-        int defragmentedCount = 0;
         while (true) {
             // Recompute the order for each member, because the leader may change.
-            Optional<MemberObservation> next = votersLeaderLast(recheckGates(defragmentedCount)).stream()
+            Optional<MemberObservation> next = votersLeaderLast(recheckGates()).stream()
                     .filter(observation ->
                             !visited.contains(observation.member().id()))
                     .findFirst();
             if (next.isEmpty()) {
-                return defragmentedCount;
+                return;
             }
-            if (defragment(next.get(), defragmentedCount)) {
-                defragmentedCount++;
-            }
+            defragment(next.get());
             visited.add(next.get().member().id());
         }
     }
 
-    /** Defragments one member, and returns false if it was skipped. */
-    private boolean defragment(MemberObservation observation, int defragmentedCount)
+    /** Defragments one member, unless it is skipped. */
+ private void defragment(MemberObservation observation)
             throws OperationAbortedException, InterruptedException {
         String label = observation.member().label();
         EtcdConnection member =
@@ -340,18 +339,18 @@ public final class ClearAlarmOperation extends Operation {
             awaitCompacted(member);
             boolean sendingSnapshot = !awaitNoSnapshot(member, label, status.fullScanTimeout());
             // Waiting can take minutes, during which another member may have failed.
-            ClusterView cluster = recheckGates(defragmentedCount);
+            ClusterView cluster = recheckGates();
             MemberObservation compactedMember = cluster.observation(
                             observation.member().id())
                     .orElseThrow(() -> retryableFailure(
-                            notClearedNotice(label + " was removed from the cluster.", defragmentedCount), List.of()));
+                            noticeWithCount(label + " was removed from the cluster."), List.of()));
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);
             if (skipIfNeeded(compactedMember, diskSpace)) {
-                return false;
+                return;
             }
             if (sendingSnapshot) {
                 throw retryableFailure(
-                        notClearedNotice(label + " is sending a snapshot.", defragmentedCount), List.of());
+                        noticeWithCount(label + " is sending a snapshot."), List.of());
             }
             error = DefragmentOperation.defragment(member, label, status, run);
             awaitAllHealthy(label, error);
@@ -363,12 +362,12 @@ public final class ClearAlarmOperation extends Operation {
         }
         if (error.isPresent() && sizeAfter >= sizeBefore) {
             throw retryableFailure(
-                    notClearedNotice("Cannot defragment " + label + ": " + error.get(), defragmentedCount), List.of());
+                    noticeWithCount("Cannot defragment " + label + ": " + error.get()), List.of());
         }
         run.reportProgress(label + " is healthy again (" + FileSize.format(sizeBefore) + " before, "
                 + FileSize.format(sizeAfter) + " after)");
-        requireHeadroom(label, sizeBefore, sizeAfter, defragmentedCount + 1);
-        return true;
+        defragmentedCount++;
+ requireHeadroom(label, sizeBefore, sizeAfter);
     }
 
     /**
@@ -447,15 +446,14 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /** Fails if too little space was freed, so that the remaining members are not made unavailable needlessly. */
-    private void requireHeadroom(String label, long sizeBefore, long sizeAfter, int defragmentedCount)
+    private void requireHeadroom(String label, long sizeBefore, long sizeAfter)
             throws OperationAbortedException {
         // The file that has raised the alarm is about as large as an unknown quota.
         Quota limit = quota.orElse(new Quota(sizeBefore));
         if (limit.lacksRoomAt(sizeAfter)) {
-            Notice notice = notClearedNotice(
+            Notice notice = noticeWithCount(
                             label + " still uses " + FileSize.format(sizeAfter) + " of " + limit.describe()
-                                    + " after defragmentation.",
-                            defragmentedCount)
+                                    + " after defragmentation.")
                     .withNext(spell(Steps.SHOW_SPACE));
             List<Step> steps = new SpacePlanner(collect().cluster(), quota)
                     .makeRoom(
