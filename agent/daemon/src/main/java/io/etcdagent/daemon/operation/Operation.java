@@ -99,6 +99,14 @@ public abstract class Operation {
         return result.withGates(gates);
     }
 
+    /** Refuses the operation if one of the gates has failed. */
+    protected static void refuseIfAnyFails(List<GateView> gates) throws OperationAbortedException {
+        List<GateView> failedGates = Gate.failed(gates);
+        if (!failedGates.isEmpty()) {
+            throw OperationAbortedException.refused(failedGates);
+        }
+    }
+
     /** Returns a step as it is spelled for this host. */
     protected final NextStep spell(Step step) {
         return localEtcd.spelling().spell(step);

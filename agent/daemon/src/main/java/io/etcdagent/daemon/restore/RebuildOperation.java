@@ -374,13 +374,6 @@ public final class RebuildOperation extends ResumableOperation {
         return evidence;
     }
 
-    private static void refuseIfAnyFails(List<GateView> gates) throws OperationAbortedException {
-        List<GateView> failedGates = Gate.failed(gates);
-        if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.refused(failedGates);
-        }
-    }
-
     private RebuildEvidence collectEvidence(Optional<String> source, Optional<PreStopState> preStopState)
             throws InterruptedException {
         CompletableFuture<RebuildEvidence> evidence = new CompletableFuture<>();

@@ -165,10 +165,7 @@ public final class ClearAlarmOperation extends Operation {
 
     private ClusterView requireGates() throws OperationAbortedException {
         GateInput input = collect();
-        List<GateView> failedGates = failedGates(input);
-        if (!failedGates.isEmpty()) {
-            throw OperationAbortedException.refused(failedGates);
-        }
+        refuseIfAnyFails(failedGates(input));
         return input.cluster();
     }
 

@@ -66,10 +66,7 @@ public final class LeaveOperation extends MembershipOperation {
         HealthObservation observation = observer.observe();
         run.recordInvocationId();
         if (observation.cluster().confirmsAbsenceOf(member)) {
-            List<GateView> failedGates = Gate.failed(checkLocalHost(observation, Set.of()));
-            if (!failedGates.isEmpty()) {
-                throw OperationAbortedException.refused(failedGates);
-            }
+            refuseIfAnyFails(checkLocalHost(observation, Set.of()));
             run.enterPhase(
                     Phase.REMOVE,
                     "the cluster has already removed " + run.node().label());
