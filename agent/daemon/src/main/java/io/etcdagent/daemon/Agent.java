@@ -173,7 +173,7 @@ public final class Agent implements AutoCloseable {
                 new DependentServices(
                         host.unit(), config.stateDirectory().resolve("dependents.json"), config.verifyTimeout(), time),
                 new OperationHistory(
-                        config.stateDirectory().resolve("operations"), Optional.of(monitors.incidents()), time),
+                        config.stateDirectory().resolve("operations"), monitors.incidents(), time),
                 counters::trackOperation,
                 time);
         Guard guard = new Guard(services, access.health(), operations, time);

@@ -46,7 +46,6 @@ public final class OperationHistory implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(OperationHistory.class);
 
     private static final String SUFFIX = ".json";
-    private static final Duration IDLE_TIMEOUT = Duration.ofHours(1);
     private static final Duration FLUSH_TIMEOUT = Duration.ofSeconds(2);
 
     /**
@@ -57,14 +56,13 @@ public final class OperationHistory implements AutoCloseable {
      */
     @Json
     public record SavedOperation(@Nullable IdempotencyKey key, List<OperationEvent> events) {
-
         private OperationView view() {
             return events.get(events.size() - 1).operation();
         }
     }
 
     private final Path directory;
-    private final Optional<IncidentLog> incidents;
+    private final IncidentLog incidents;
     private final Time time;
 
     /** The latest pending write or delete for each operation ID. */
@@ -76,7 +74,7 @@ public final class OperationHistory implements AutoCloseable {
     private volatile boolean lastWriteFailed;
 
     /** Creates a history in the given absolute directory, which is created when the first operation is saved. */
-    public OperationHistory(Path directory, Optional<IncidentLog> incidents, Time time) {
+    public OperationHistory(Path directory, IncidentLog incidents, Time time) {
         this.incidents = incidents;
         this.directory = directory;
         this.time = time;
@@ -127,7 +125,7 @@ public final class OperationHistory implements AutoCloseable {
     void saveFutureEvents(OperationEvents events, @Nullable IdempotencyKey key) {
         String operationId = events.view().id();
         events.subscribe(events.latestSequence(), event -> {
-            incidents.ifPresent(history -> history.onOperation(event.operation()));
+            incidents.onOperation(event.operation());
             enqueue(operationId, () -> write(events, key));
         });
     }
@@ -151,11 +149,7 @@ public final class OperationHistory implements AutoCloseable {
         try {
             boolean finalPass;
             do {
-                if (incidents.isPresent()) {
-                    incidents.get().await(wakeUp);
-                } else {
-                    wakeUp.await(IDLE_TIMEOUT);
-                }
+                incidents.await(wakeUp);
                 finalPass = closed;
                 for (String operationId : List.copyOf(pendingChanges.keySet())) {
                     // Remove the change before running it, so that a concurrent change is written in the next pass.
@@ -164,9 +158,7 @@ public final class OperationHistory implements AutoCloseable {
                         change.run();
                     }
                 }
-                if (incidents.isPresent()) {
-                    incidents.get().flush(finalPass);
-                }
+                incidents.flush(finalPass);
             } while (!finalPass);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -29,7 +29,6 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -51,7 +50,7 @@ final class OperationHistoryTest {
 
     @BeforeEach
     void openHistory() {
-        history = new OperationHistory(stateDirectory.resolve("operations"), Optional.empty(), time);
+        history = new OperationHistory(stateDirectory.resolve("operations"), new NoIncidents(), time);
         history.start();
     }
 

@@ -24,7 +24,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
-import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -49,7 +48,7 @@ final class OperationRegistryTest {
 
     @BeforeEach
     void open() {
-        history = new OperationHistory(directory, Optional.empty(), time);
+        history = new OperationHistory(directory, new NoIncidents(), time);
         registry = new OperationRegistry(history, heartbeat, time);
         history.start();
     }

@@ -220,7 +220,7 @@ public final class TestEngine {
                 () -> EngineFixture.BOOT_ID,
                 new DependentServices(
                         services().localEtcd().unit(), historyDirectory.resolve("dependents"), Duration.ZERO, time),
-                new OperationHistory(historyDirectory, Optional.empty(), time),
+                new OperationHistory(historyDirectory, new NoIncidents(), time),
                 kind -> event -> {},
                 time);
     }
