@@ -56,9 +56,7 @@ public abstract class ResumableOperation extends Operation {
         if (run.checkpoint().mayHaveStoppedEtcd() && !run.mustStayStopped()) {
             try {
                 lifecycle.starter().start();
-                OperationResult result = run.undo(reason);
-                return result.withNotice(
-                        result.notice().withDetail("etcd was stopped for the last check, and has been started again."));
+                return run.undo(reason).withDetail("etcd was stopped for the last check, and has been started again.");
             } catch (UnsafeStartException e) {
                 OperationResult result = run.undo(reason)
                         .withEtcdDown(run.request().kind(), "etcd was stopped and has not been restarted.");

@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.recover;
 
+import static io.etcdagent.daemon.etcd.model.Member.labels;
 import static io.etcdagent.daemon.operation.gates.Gate.hard;
 import static io.etcdagent.daemon.operation.gates.Gate.soft;
 import static io.etcdagent.daemon.operation.gates.GateMessages.AWAIT_ELECTION;
 import static io.etcdagent.daemon.operation.gates.GateMessages.CHECK_CONFIG;
-import static io.etcdagent.daemon.operation.gates.GateMessages.labels;
 import static io.etcdagent.daemon.operation.gates.GateResult.fail;
 import static io.etcdagent.daemon.operation.gates.GateResult.pass;
 

@@ -20,7 +20,6 @@ import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.Spelling.Supervisor;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.GateInput;
-import io.etcdagent.daemon.operation.gates.GateMessages;
 import io.etcdagent.daemon.operation.gates.GateResult;
 import io.etcdagent.daemon.operation.gates.OtherMembers;
 import io.etcdagent.daemon.operation.gates.StopGates;
@@ -124,7 +123,7 @@ public final class RemovalGates {
         }
         if (matches.size() > 1) {
             return fail(
-                    "Several members have that name: " + GateMessages.labels(matches) + ". Specify an ID instead.",
+                    "Several members have that name: " + Member.labels(matches) + ". Specify an ID instead.",
                     LIST_MEMBERS);
         }
         return pass("The member to remove is " + matches.get(0).label() + ".");
@@ -255,8 +254,7 @@ public final class RemovalGates {
         if (identity.original().isPresent()) {
             return GateView.fail(GateId.SAME_MEMBER, identity.describeCopy().orElseThrow(), NextStep.findCause());
         }
-        Optional<MemberId> entryWithLocalUrl = cluster.members().stream()
-                .flatMap(list -> list.members().stream())
+        Optional<MemberId> entryWithLocalUrl = cluster.allMembers().stream()
                 .filter(entry -> configured.isPresent()
                         && !Collections.disjoint(
                                 entry.peerUrls(), configured.get().peerUrls()))

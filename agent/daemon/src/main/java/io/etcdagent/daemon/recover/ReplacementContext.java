@@ -97,8 +97,7 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
 
     /** Returns why this node must not be added, for example because another host has taken over its name. */
     Optional<String> findConflict() {
-        return cluster.members().stream()
-                .flatMap(list -> list.members().stream())
+        return cluster.allMembers().stream()
                 .filter(member -> member.name().equals(configuredMember.name()))
                 .findFirst()
                 .map(member -> member.label() + " already has the name of this node.");

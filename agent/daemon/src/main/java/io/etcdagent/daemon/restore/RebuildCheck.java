@@ -76,7 +76,6 @@ public final class RebuildCheck {
     public record PreStopState(boolean aliveVoter, long revision, long appliedIndex) {}
 
     record RebuildEvidence(RebuildContext context, PreStopState preStopState, List<Member> presentMembers) {
-
         /** Returns the highest revision that the cluster is known to have reached. */
         long maxRevision() {
             long maxPeerRevision = context.peers().stream()
@@ -164,7 +163,7 @@ public final class RebuildCheck {
                         services.localEtcd().spelling()),
                 localState,
                 Stream.concat(
-                                cluster.members().stream().flatMap(list -> list.members().stream()),
+                                cluster.allMembers().stream(),
                                 localData.members().stream())
                         .toList());
     }

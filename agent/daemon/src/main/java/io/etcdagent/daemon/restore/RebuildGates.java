@@ -1,10 +1,10 @@
 package io.etcdagent.daemon.restore;
 
+import static io.etcdagent.daemon.etcd.model.Member.labels;
 import static io.etcdagent.daemon.operation.gates.Gate.hard;
 import static io.etcdagent.daemon.operation.gates.Gate.soft;
 import static io.etcdagent.daemon.operation.gates.GateMessages.join;
 import static io.etcdagent.daemon.operation.gates.GateMessages.joinSentences;
-import static io.etcdagent.daemon.operation.gates.GateMessages.labels;
 import static io.etcdagent.daemon.operation.gates.GateResult.fail;
 import static io.etcdagent.daemon.operation.gates.GateResult.pass;
 
@@ -176,7 +176,6 @@ public final class RebuildGates {
      * @param clusterIndex the highest commit index found in the high-water marks, the members and the WAL
      */
     public record Lag(OptionalLong sourceIndex, long clusterIndex) {
-
         public long entries() {
             return Math.max(0, clusterIndex - sourceIndex.orElse(0));
         }

@@ -188,8 +188,7 @@ public record RollbackAcceptance(
     /** Returns the absent voters. One that never started in the restored cluster is named as in the previous one. */
     private static List<Member> namedAbsentVoters(ClusterView previous, ClusterView restored) {
         return absentVoters(restored).stream()
-                .map(voter -> previous.members().stream()
-                        .flatMap(list -> list.members().stream())
+                .map(voter -> previous.allMembers().stream()
                         .filter(known -> !voter.isStarted() && known.peerUrls().equals(voter.peerUrls()))
                         .findFirst()
                         .orElse(voter))

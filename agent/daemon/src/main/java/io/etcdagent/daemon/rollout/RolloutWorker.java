@@ -301,7 +301,7 @@ final class RolloutWorker {
         pendingWorkDeadline = null;
         Notice notice = blocker.asCauseOf("The agent was restarted and did not finish its pending work within "
                 + Durations.format(timeout) + ".");
-        report(rollout, Rollout.withState(localMember, RolloutMemberState.FAILED, notice, time.timestamp()));
+        report(rollout, localMember, RolloutMemberState.FAILED, notice);
     }
 
     /** Reports the result of a step that was interrupted by an agent restart. */

@@ -561,7 +561,7 @@ public final class Operations implements AutoCloseable {
             OperationResult result = runOperation(operation);
             if (inSequence && result.state() == OperationState.SUCCEEDED) {
                 result = result.withNotice(
-                        new Notice(result.notice().summary(), result.notice().details(), List.of()));
+                        result.notice().withoutSteps());
             }
             nextResume = result.unfinished() && request.kind().changesMembership() ? time.after(RESUME_DELAY) : null;
             if (operation.run.checkpoint().holdDownReason() != null) {

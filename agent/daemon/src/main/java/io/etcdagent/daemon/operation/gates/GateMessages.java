@@ -13,7 +13,6 @@ import java.util.stream.Collectors;
 /** Next steps and formatting shared by the gates. Clients print identical steps only once. */
 public final class GateMessages {
 
-    static final NextStep CHECK_HEALTH = NextStep.here("To check the members", Show.CAUSE);
     public static final NextStep CHECK_CONFIG = NextStep.here("To check the configuration", ControlAgent.CHECK_CONFIG);
     public static final NextStep SHOW_ALARMS = NextStep.here("To inspect the alarms", Show.ALARMS);
     static final NextStep SHOW_LOCK = NextStep.here("To inspect the restart lock", Show.LOCK);
@@ -26,10 +25,6 @@ public final class GateMessages {
     /** Returns the step that asks the members' own agents for the cause. */
     public static NextStep askHosts(List<Member> members) {
         return NextStep.at(Place.named(members.stream().map(Member::hostName).toList()), "", Show.CAUSE);
-    }
-
-    public static String labels(List<Member> members) {
-        return join(members, Member::label);
     }
 
     public static <T> String join(Collection<T> items, Function<T, String> formatter) {

@@ -47,7 +47,6 @@ public final class StartGates {
      * @param allowLearner whether the member may be a learner; a replacement member must become a voter
      */
     public record StartExpectation(Set<MemberId> members, long commitIndex, boolean allowLearner) {
-
         public static final StartExpectation NEW_VOTER = new StartExpectation(Set.of(), 0, false);
     }
 
@@ -245,8 +244,7 @@ public final class StartGates {
 
     /** Detects force-new-cluster, which keeps the member and cluster IDs but drops all other members. */
     private GateResult sameMembers(ClusterView cluster) {
-        Set<MemberId> currentMembers = cluster.members().stream()
-                .flatMap(list -> list.members().stream())
+        Set<MemberId> currentMembers = cluster.allMembers().stream()
                 .map(Member::id)
                 .collect(Collectors.toSet());
         if (expectation.members().equals(currentMembers)) {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.gates;
 
 import static io.etcdagent.daemon.cluster.view.ClusterView.MAX_LAG;
+import static io.etcdagent.daemon.etcd.model.Member.labels;
 import static io.etcdagent.daemon.operation.gates.Gate.hard;
 import static io.etcdagent.daemon.operation.gates.Gate.soft;
 import static io.etcdagent.daemon.operation.gates.GateMessages.AWAIT_CATCH_UP;
@@ -9,7 +10,6 @@ import static io.etcdagent.daemon.operation.gates.GateMessages.CHECK_CONFIG;
 import static io.etcdagent.daemon.operation.gates.GateMessages.SHOW_LOCK;
 import static io.etcdagent.daemon.operation.gates.GateMessages.join;
 import static io.etcdagent.daemon.operation.gates.GateMessages.joinSentences;
-import static io.etcdagent.daemon.operation.gates.GateMessages.labels;
 import static io.etcdagent.daemon.operation.gates.GateResult.fail;
 import static io.etcdagent.daemon.operation.gates.GateResult.pass;
 

@@ -320,13 +320,9 @@ public final class DataCheck {
         List<URI> urls = settings.urls("initial-advertise-peer-urls").value();
         return settings.isSetToJoin()
                 && !cluster.isListUnconfirmed()
-                && members(cluster)
+                && cluster.allMembers().stream()
                         .anyMatch(member -> !member.isStarted()
                                 && member.peerUrls().stream().anyMatch(urls::contains));
-    }
-
-    private static Stream<Member> members(ClusterView cluster) {
-        return cluster.members().stream().flatMap(list -> list.members().stream());
     }
 
     private static List<Step> movedDataRemedy(NextStart nextStart) {

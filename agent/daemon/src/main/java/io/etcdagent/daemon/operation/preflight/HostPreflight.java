@@ -534,7 +534,7 @@ public final class HostPreflight implements Preflight {
                 .or(() -> clusterVersion(nextStart, cluster))
                 .filter(expected -> expected.major() != version.major() || expected.minor() != version.minor())
                 .map(expected -> nextStart.program() + " is etcd " + version + ", but the cluster runs "
-                        + expected.major() + "." + expected.minor());
+                        + expected.minorVersion());
     }
 
     private static Optional<EtcdVersion> oldestRunningVersion(ClusterView cluster) {
@@ -595,7 +595,7 @@ public final class HostPreflight implements Preflight {
         if (version.canRunIn(clusterVersion)) {
             return Optional.empty();
         }
-        String currentVersion = clusterVersion.major() + "." + clusterVersion.minor();
+        String currentVersion = clusterVersion.minorVersion();
         return Optional.of(new PreflightFinding(
                 Kind.VERSION_SKEW,
                 program + " is etcd " + version + ", but the cluster version is " + currentVersion

@@ -27,7 +27,6 @@ public final class StartSafety {
      * @param cluster the cluster that this agent knows, in which the member would start
      */
     public record Examination(ClusterView cluster, Data data, UniqueWrites uniqueWrites) {
-
         public static Examination of(Assessment assessment) {
             return new Examination(assessment.cluster(), assessment.data(), assessment.uniqueWrites());
         }
@@ -51,8 +50,7 @@ public final class StartSafety {
                 hazards.isEmpty(),
                 preflight.isPartial(),
                 preflight.summary(hazards),
-                hazards.stream()
-                        .flatMap(hazard -> hazard.nextSteps().stream())
+                PreflightReport.steps(hazards).stream()
                         .distinct()
                         .toList());
     }

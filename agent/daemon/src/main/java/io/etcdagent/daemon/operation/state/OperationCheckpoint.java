@@ -84,7 +84,6 @@ public record OperationCheckpoint(
      */
     @Json
     public record Baseline(boolean unitDown, List<String> members, long commitIndex) {
-
         static final Baseline NONE = new Baseline(false, List.of(), 0);
 
         public Baseline withUnit(UnitState unit) {
@@ -92,8 +91,7 @@ public record OperationCheckpoint(
         }
 
         public Baseline withCluster(ClusterView cluster) {
-            List<String> memberIds = cluster.members().stream()
-                    .flatMap(list -> list.members().stream())
+            List<String> memberIds = cluster.allMembers().stream()
                     .map(member -> member.id().hex())
                     .toList();
             return new Baseline(unitDown, memberIds, Math.max(commitIndex, cluster.maxCommitIndex()));
