@@ -106,32 +106,25 @@ public record OperationCheckpoint(
             LocalNode node,
             @Nullable String bootId,
             String startedAt) {
-        return new OperationCheckpoint(
-                operationId,
-                request.kind(),
-                OperationState.RUNNING,
-                Phase.QUEUE,
-                node.cluster().hex(),
-                node.member().hex(),
-                /* previousInvocationId= */ null,
-                bootId,
-                OperationRequest.settleTime(request.settleSeconds()).toMillis(),
-                Objects.requireNonNullElse(request.overrides(), List.of()),
-                request.acceptLoss(),
-                Objects.requireNonNullElse(request.reason(), "").strip(),
-                requestedBy,
-                startedAt,
-                /* replacement= */ null,
-                /* join= */ null,
-                /* oldDataRedundant= */ false,
-                /* previous= */ null,
-                /* baseline= */ null,
-                /* holdDownReason= */ null,
-                /* outcome= */ null,
-                request.allowOutage(),
-                request.requestId(),
-                request.subject(),
-                request.failure());
+        return OperationCheckpointBuilder.builder()
+                .operationId(operationId)
+                .kind(request.kind())
+                .state(OperationState.RUNNING)
+                .phase(Phase.QUEUE)
+                .clusterId(node.cluster().hex())
+                .memberId(node.member().hex())
+                .bootId(bootId)
+                .settleMillis(OperationRequest.settleTime(request.settleSeconds()).toMillis())
+                .overrides(Objects.requireNonNullElse(request.overrides(), List.of()))
+                .acceptLoss(request.acceptLoss())
+                .reason(Objects.requireNonNullElse(request.reason(), "").strip())
+                .requestedBy(requestedBy)
+                .startedAt(startedAt)
+                .allowOutage(request.allowOutage())
+                .requestId(request.requestId())
+                .subject(request.subject())
+                .failure(request.failure())
+                .build();
     }
 
     public OperationCheckpoint withPhase(Phase newPhase) {
