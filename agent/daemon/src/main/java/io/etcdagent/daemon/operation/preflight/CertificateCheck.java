@@ -104,8 +104,7 @@ final class CertificateCheck {
                 findings.add(invalidCertificate(
                                 "The peer certificate " + client.get().file()
                                         + " lacks the extended key usage clientAuth, so the other members would reject it.",
-                                RENEW_REMEDY)
-                        .concerningFiles(List.of(client.get().file())));
+                                RENEW_REMEDY, client.get().file()));
             }
         }
         return findings;
@@ -118,8 +117,7 @@ final class CertificateCheck {
             findings.add(invalidCertificate(
                             "The peer certificate " + certificate.file()
                                     + " lacks the extended key usage serverAuth, so the other members would reject it.",
-                            RENEW_REMEDY)
-                    .concerningFiles(List.of(certificate.file())));
+                            RENEW_REMEDY, certificate.file()));
         }
         // With DNS discovery, the members verify the domain instead of the peer URL's host.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
@@ -130,8 +128,7 @@ final class CertificateCheck {
                 findings.add(invalidCertificate(
                                 "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
                                         + " but not for the peer URL " + url + ".",
-                                "Reissue it with " + UrlHost.of(url) + " as a subject alternative name")
-                        .concerningFiles(List.of(certificate.file()))
+                                "Reissue it with " + UrlHost.of(url) + " as a subject alternative name", certificate.file())
                         .concerning(List.of("initial-advertise-peer-urls")));
             }
         }
@@ -161,15 +158,13 @@ final class CertificateCheck {
                                 "The certificate " + path.get() + " is only valid from "
                                         + info.get().notBefore() + " to "
                                         + info.get().notAfter() + ".",
-                                RENEW_REMEDY)
-                        .concerningFiles(List.of(path.get())));
+                                RENEW_REMEDY, path.get()));
             } else if (!trusted) {
                 findings.add(invalidCertificate(
                                 "The certificate " + path.get() + " does not chain to a valid CA in "
                                         + authorities.get(0) + ".",
                                 "If " + authorities.get(0)
-                                        + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA")
-                        .concerningFiles(List.of(path.get(), authorities.get(0))));
+                                        + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA", path.get(), authorities.get(0)));
             }
             return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {
@@ -222,7 +217,7 @@ final class CertificateCheck {
         return settings.path(name).map(SourcedValue::value).filter(isHidden.negate());
     }
 
-    private static PreflightFinding invalidCertificate(String message, String remedy) {
-        return new PreflightFinding(Kind.INVALID_CERTIFICATE, message, remedy);
+    private static PreflightFinding invalidCertificate(String message, String remedy, Path... files) {
+        return new PreflightFinding(Kind.INVALID_CERTIFICATE, message, remedy).concerningFiles(List.of(files));
     }
 }

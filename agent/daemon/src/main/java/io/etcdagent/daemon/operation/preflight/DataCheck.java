@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.HostIdentity;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -363,16 +364,8 @@ public final class DataCheck {
         // Without readable metadata, etcd exits harmlessly.
         LocalData local = LocalData.read(directory);
         if (local.isForeignTo(cluster)) {
-            return List.of(new PreflightFinding(
-                            Kind.WRONG_DATA,
-                            "The data in " + directory + " belongs to cluster "
-                                    + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "
-                                    + cluster.members()
-                                            .orElseThrow()
-                                            .clusterId()
-                                            .hex() + ".",
-                            "Check data-dir and the mounted disk")
-                    .concerningFiles(List.of(directory)));
+            ClusterId expected = cluster.members().orElseThrow().clusterId();
+return List.of(wrongOwner(directory, "cluster " + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster " + expected.hex()));
         }
         EtcdSettings settings = nextStart.settings();
         ConfiguredMember configured = new ConfiguredMember(
@@ -386,12 +379,16 @@ public final class DataCheck {
                         && (identity.original().isPresent()
                                 || (!configured.sharesPeerUrl(owner)
                                         && !identity.id().equals(local.member())))
-                ? List.of(new PreflightFinding(
-                                Kind.WRONG_DATA,
-                                "The data in " + directory + " belongs to another member, " + owner.label() + ".",
-                                "Check data-dir and the mounted disk")
-                        .concerningFiles(List.of(directory)))
+                ? List.of(wrongOwner(directory, "another member, " + owner.label()))
                 : List.of();
+    }
+
+    private static PreflightFinding wrongOwner(Path directory, String owner) {
+        return new PreflightFinding(
+                        Kind.WRONG_DATA,
+                        "The data in " + directory + " belongs to " + owner + ".",
+                        "Check data-dir and the mounted disk")
+                .concerningFiles(List.of(directory));
     }
 
     /**
