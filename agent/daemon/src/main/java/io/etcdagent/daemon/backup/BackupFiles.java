@@ -12,7 +12,6 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.inspect.SnapshotException;
 import io.etcdagent.daemon.inspect.SnapshotFile;
-import io.etcdagent.daemon.inspect.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
@@ -257,13 +256,13 @@ public class BackupFiles {
                 throw new SnapshotException("Expected member " + expectedId.hex() + " at " + member.endpoint()
                         + ", but found " + actualId.hex() + ".");
             }
-            VerifiedSnapshot snapshot = new SnapshotFile(tempFile, time).take(member, onProgress);
+            long bytes = new SnapshotFile(tempFile, time).take(member, onProgress);
             MvccStore.Info info = verifyTempFile(member);
             Path file = directory.resolve(BackupName.format(startedAt, info.revision()));
             SafeFiles.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncParent(file);
             evictFromPageCache(file);
-            Backup backup = new Backup(file, startedAt, info.revision(), snapshot.bytes(), false);
+            Backup backup = new Backup(file, startedAt, info.revision(), bytes, false);
             if (deleteExpired) {
                 deleteExpired(backup, member);
             }

@@ -51,25 +51,18 @@ public final class SnapshotFile {
     }
 
     /**
-     * A complete and verified snapshot on disk.
-     *
-     * @param bytes the file size, including the 32-byte checksum
-     * @param sha256 the SHA-256 of the whole file, as printed by {@code sha256sum}
-     */
-    public record VerifiedSnapshot(Path path, long bytes, String sha256) {}
-
-    /**
      * Takes a snapshot of a member, replacing the {@code .part} file of any previous attempt.
      *
      * @param onProgress called whenever data arrives
+     * @return the size of the file, including the 32-byte checksum
      * @throws SnapshotException if the snapshot fails or is invalid, in which case no file is created
      */
-    public VerifiedSnapshot take(EtcdConnection member, Consumer<TransferProgress> onProgress)
+    public long take(EtcdConnection member, Consumer<TransferProgress> onProgress)
             throws SnapshotException {
         return take(member, SNAPSHOT_TIMEOUT, IDLE_TIMEOUT, onProgress);
     }
 
-    VerifiedSnapshot take(
+    long take(
             EtcdConnection member, Duration timeout, Duration idleTimeout, Consumer<TransferProgress> onProgress)
             throws SnapshotException {
         if (Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
@@ -79,12 +72,12 @@ public final class SnapshotFile {
         try {
             try {
                 SafeFiles.deleteIfExists(partFile);
-                String sha256 = download(member, partFile, timeout, idleTimeout, onProgress);
+                download(member, partFile, timeout, idleTimeout, onProgress);
                 long bytes = SafeFiles.readAttributes(partFile).size();
                 verifyDatabase(partFile, bytes - SnapshotChecksum.BYTES);
                 SafeFiles.move(partFile, path, StandardCopyOption.ATOMIC_MOVE);
                 AtomicFile.syncParent(path);
-                return new VerifiedSnapshot(path, bytes, sha256);
+                return bytes;
             } finally {
                 SafeFiles.deleteIfExists(partFile);
             }
@@ -98,8 +91,8 @@ public final class SnapshotFile {
         }
     }
 
-    /** Downloads and fsyncs the snapshot, and returns its SHA-256. */
-    private String download(
+    /** Downloads, verifies and fsyncs the snapshot. */
+    private void download(
             EtcdConnection member,
             Path partFile,
             Duration timeout,
@@ -113,9 +106,8 @@ public final class SnapshotFile {
             WriteBehind writer = new WriteBehind(channel, () -> channel.force(true), time);
             Download download = new Download(writer, onProgress);
             member.snapshot(download, timeout, idleTimeout);
-            String sha256 = download.verify();
+            download.verify();
             writer.finish();
-            return sha256;
         }
     }
 
@@ -180,8 +172,8 @@ public final class SnapshotFile {
             }
         }
 
-        /** Verifies the size and checksum of the complete download, and returns the SHA-256 of the whole file. */
-        String verify() throws SnapshotException {
+        /** Verifies the size and checksum of the complete download. */
+        void verify() throws SnapshotException {
             if (receivedBytes == 0) {
                 throw new SnapshotException("no data was received");
             }
@@ -193,7 +185,6 @@ public final class SnapshotFile {
             if (mismatch.isPresent()) {
                 throw new SnapshotException(mismatch.get());
             }
-            return checksum.snapshotSha256();
         }
     }
 }

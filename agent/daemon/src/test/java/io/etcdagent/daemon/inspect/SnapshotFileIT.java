@@ -10,7 +10,6 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.host.time.SystemTime;
-import io.etcdagent.daemon.inspect.SnapshotFile.VerifiedSnapshot;
 import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import io.etcdagent.testkit.Await;
@@ -93,7 +92,7 @@ class SnapshotFileIT {
         }
     }
 
-    private VerifiedSnapshot take(EtcdConnection connection) throws SnapshotException {
+    private long take(EtcdConnection connection) throws SnapshotException {
         return snapshotFile().take(connection, TIMEOUT, IDLE_TIMEOUT, progress -> {});
     }
 
@@ -107,19 +106,15 @@ class SnapshotFileIT {
     @Test
     void take_producesFileThatEtcdctlRestores() throws Exception {
         List<TransferProgress> reports = new ArrayList<>();
-        VerifiedSnapshot snapshot = snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, reports::add);
+        long bytes = snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, reports::add);
 
         assertEquals(List.of("etcd.db"), fileNames());
-        assertEquals(file(), snapshot.path());
-        assertEquals(Files.size(file()), snapshot.bytes());
-        assertEquals(32, snapshot.bytes() % 512);
+        assertEquals(Files.size(file()), bytes);
+        assertEquals(32, bytes % 512);
         assertTrue(reports.size() > VALUES, reports::toString);
-        assertEquals(snapshot.bytes(), reports.get(0).totalBytes());
-        assertEquals(snapshot.bytes(), reports.get(reports.size() - 1).bytes());
+        assertEquals(bytes, reports.get(0).totalBytes());
+        assertEquals(bytes, reports.get(reports.size() - 1).bytes());
         assertEquals("rw-------", PosixFilePermissions.toString(Files.getPosixFilePermissions(file())));
-        assertEquals(
-                snapshot.sha256(),
-                Commands.run(List.of("sha256sum", file().toString())).substring(0, 64));
 
         String status = Commands.run(List.of(
                 "env",
@@ -253,7 +248,7 @@ class SnapshotFileIT {
         CountDownLatch release = new CountDownLatch(1);
         String sentBytesMetric = "etcd_network_client_grpc_sent_bytes_total";
         double before = member.metric(sentBytesMetric, "");
-        FutureTask<VerifiedSnapshot> task =
+        FutureTask<Long> task =
                 new FutureTask<>(() -> snapshotFile().take(connection(), TIMEOUT, IDLE_TIMEOUT, progress -> {
                     started.countDown();
                     try {
@@ -279,7 +274,8 @@ class SnapshotFileIT {
         assertTrue(
                 sentBytes < 6_000_000, "the member has sent " + sentBytes + " bytes to a receiver that read one chunk");
         release.countDown();
-        assertEquals(file(), task.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS).path());
+        long bytes = task.get(TIMEOUT.toSeconds(), TimeUnit.SECONDS);
+        assertEquals(Files.size(file()), bytes);
     }
 
     @Test

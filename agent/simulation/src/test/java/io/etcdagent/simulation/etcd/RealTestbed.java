@@ -132,9 +132,8 @@ final class RealTestbed implements Testbed, AutoCloseable {
 
     @Override
     public void restore(EtcdConnection source, NodeSettings target, long bump) throws SnapshotException {
-        Path snapshot = new SnapshotFile(directory.resolve("snapshot.db"), new SystemTime())
-                .take(source, progress -> {})
-                .path();
+        Path snapshot = directory.resolve("snapshot.db");
+        new SnapshotFile(snapshot, new SystemTime()).take(source, progress -> {});
         List<String> command = new ArrayList<>(List.of(
                 EtcdBinaries.etcd().resolveSibling("etcdutl").toString(),
                 "snapshot",
