@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.inspect;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.UnsafeByteOperations;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.client.KeyEntry;
 import io.etcdagent.daemon.etcd.model.LeaseId;
@@ -88,7 +87,7 @@ final class JsonLinesWriter {
     void writeEvent(Change change) throws ClientDisconnectedException {
         EventKind kind = change.deleted() ? EventKind.DELETE : EventKind.PUT;
         KeyEntry key = new KeyEntry(
-                change.key().toByteArray(),
+                change.key(),
                 change.value(),
                 change.createRevision(),
                 change.revision(),
@@ -117,7 +116,7 @@ final class JsonLinesWriter {
 
     private void writeKeyView(KeyEntry key, boolean hasValue, int valueBytes) throws ClientDisconnectedException {
         writeAscii("{\"name\":");
-        writeBase64(UnsafeByteOperations.unsafeWrap(key.key()));
+        writeBase64(key.key());
         writeAscii(",\"createRevision\":" + key.createRevision() + ",\"modRevision\":" + key.modRevision()
                 + ",\"version\":" + key.version());
         if (key.lease() != 0) {

@@ -23,7 +23,6 @@ import org.jspecify.annotations.Nullable;
 final class KeyScanner {
 
     private static final Duration PAGE_TIMEOUT = Duration.ofSeconds(30);
-    private static final byte[] NO_KEY = {};
 
     /** The share of the maximum page size (1/4) that a page may have for the next one to be prefetched. */
     private static final int PREFETCH_DIVISOR = 4;
@@ -117,10 +116,10 @@ final class KeyScanner {
     private int visitPage(Visitor visitor) throws ClientDisconnectedException {
         Page current = Objects.requireNonNull(page);
         page = null;
-        for (int i = 0; i < current.keys().size(); i++) {
-            visitor.visit(current.keys().entry(i), current.hasValues());
+        for (KeyEntry entry : current.keys().entries()) {
+            visitor.visit(entry, current.hasValues());
         }
-        return current.keys().size();
+        return current.keys().entries().size();
     }
 
     private static Page await(FutureTask<Page> read) throws EtcdException, ClientDisconnectedException {
@@ -157,11 +156,10 @@ final class KeyScanner {
                     output::onDisconnect);
             if (read.isPresent()) {
                 KeyPage nextPage = read.get();
-                boolean hasKeys = nextPage.size() > 0;
                 planner.recordPage(
-                        nextPage.size(),
-                        hasKeys ? nextPage.firstKey() : NO_KEY,
-                        hasKeys ? nextPage.lastKey() : NO_KEY,
+                        nextPage.entries().size(),
+                        nextPage.firstKey(),
+                        nextPage.lastKey(),
                         nextPage.length(),
                         nextPage.hasMore(),
                         nextPage.count());

@@ -130,8 +130,8 @@ final class UsageReader {
         long[] liveBytes = {0};
         boolean[] hasAllValues = {true};
         scanner.scan((key, hasValue) -> {
-            long bytes = (long) key.key().length + key.value().size();
-            sizes.addKey(key.key(), bytes);
+            long bytes = (long) key.key().size() + key.value().size();
+            sizes.addKey(key.key().toByteArray(), bytes);
             liveBytes[0] += bytes;
             hasAllValues[0] &= hasValue;
             reportProgress(liveBytes[0]);

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection.WatchListener;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
 import io.etcdagent.daemon.etcd.client.KeyPage;
-import io.etcdagent.daemon.etcd.client.KeyPages;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.ClusterId;
@@ -338,7 +337,8 @@ public final class SimulatedConnection implements EtcdConnection {
         Scope scope = request.serializable() ? Scope.USER : Scope.USER_ON_VOTERS;
         return Optional.of(call("read a page", scope, timeout, server -> {
             SimulatedKeyStore keys = request.serializable() ? server.readLocally() : server.read();
-            return KeyPages.empty(server.data().clusterId(), server.data().memberId(), keys.revision());
+            return new KeyPage(
+                    server.data().clusterId(), server.data().memberId(), keys.revision(), List.of(), 0, false, 0);
         }));
     }
 

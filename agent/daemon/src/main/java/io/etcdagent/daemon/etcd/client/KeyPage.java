@@ -6,17 +6,37 @@ import io.etcd.jetcd.options.OptionsUtil;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import java.io.IOException;
+import java.util.List;
 
-/** One page of a range response, sorted by key. */
-public final class KeyPage {
-
-    private final RangeResponse response;
-    private final int length;
+/**
+ * One page of a range response, sorted by key.
+ *
+ * @param member the member that served the request
+ * @param revision the store's latest revision at the time of the request
+ * @param count the number of keys in the requested range, ignoring the limit
+ * @param hasMore whether the limit truncated the result
+ * @param length the size of the response in bytes
+ */
+public record KeyPage(
+        ClusterId cluster,
+        MemberId member,
+        long revision,
+        List<KeyEntry> entries,
+        long count,
+        boolean hasMore,
+        int length) {
 
     /** Parses a serialized {@code RangeResponse} and takes ownership of the array. */
-    public KeyPage(byte[] bytes) throws IOException {
-        response = RangeResponse.parseFrom(RawMarshaller.zeroCopyInput(bytes));
-        length = bytes.length;
+    public static KeyPage parse(byte[] bytes) throws IOException {
+        RangeResponse response = RangeResponse.parseFrom(RawMarshaller.zeroCopyInput(bytes));
+        return new KeyPage(
+                new ClusterId(response.getHeader().getClusterId()),
+                new MemberId(response.getHeader().getMemberId()),
+                response.getHeader().getRevision(),
+                response.getKvsList().stream().map(KeyEntry::of).toList(),
+                response.getCount(),
+                response.getMore(),
+                bytes.length);
     }
 
     /** Returns the exclusive range end for a prefix. An empty prefix yields the marker for an unbounded range. */
@@ -24,50 +44,15 @@ public final class KeyPage {
         return OptionsUtil.prefixEndOf(ByteSequence.from(prefix)).getBytes();
     }
 
-    public KeyEntry entry(int index) {
-        return KeyEntry.of(response.getKvs(index));
-    }
-
-    /** Returns the first key of a non-empty page. */
+    /** Returns the first key, or an empty array if the page is empty. */
     public byte[] firstKey() {
-        return response.getKvs(0).getKey().toByteArray();
+        return entries.isEmpty() ? new byte[0] : entries.get(0).key().toByteArray();
     }
 
-    /** Returns the last key of a non-empty page. */
+    /** Returns the last key, or an empty array if the page is empty. */
     public byte[] lastKey() {
-        return response.getKvs(size() - 1).getKey().toByteArray();
-    }
-
-    public ClusterId cluster() {
-        return new ClusterId(response.getHeader().getClusterId());
-    }
-
-    /** Returns the member that served the request. */
-    public MemberId member() {
-        return new MemberId(response.getHeader().getMemberId());
-    }
-
-    /** Returns the store's latest revision at the time of the request. */
-    public long revision() {
-        return response.getHeader().getRevision();
-    }
-
-    /** Returns the number of keys in the requested range, ignoring the limit. */
-    public long count() {
-        return response.getCount();
-    }
-
-    /** Returns whether the limit truncated the result. */
-    public boolean hasMore() {
-        return response.getMore();
-    }
-
-    public int size() {
-        return response.getKvsCount();
-    }
-
-    /** Returns the size of the response in bytes. */
-    public int length() {
-        return length;
+        return entries.isEmpty()
+                ? new byte[0]
+                : entries.get(entries.size() - 1).key().toByteArray();
     }
 }

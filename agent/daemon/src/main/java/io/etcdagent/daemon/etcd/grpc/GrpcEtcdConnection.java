@@ -92,7 +92,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
                     .build();
 
     private static final MethodDescriptor<RangeRequest, KeyPage> PAGE_METHOD =
-            RawMarshaller.method(KVGrpc.getRangeMethod(), KeyPage::new);
+            RawMarshaller.method(KVGrpc.getRangeMethod(), KeyPage::parse);
 
     private final URI endpoint;
     private final EtcdChannel channel;

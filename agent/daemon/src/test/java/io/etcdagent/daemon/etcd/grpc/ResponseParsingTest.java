@@ -123,7 +123,7 @@ class ResponseParsingTest {
                 .build()
                 .toByteArray();
         byte[] truncated = Arrays.copyOf(serialized, serialized.length - 1);
-        assertThrows(IOException.class, () -> new KeyPage(truncated));
+        assertThrows(IOException.class, () -> KeyPage.parse(truncated));
         byte[] changes = WatchResponse.newBuilder()
                 .addEvents(Event.newBuilder().setKv(keyValue("a", "12345")))
                 .build()
