@@ -50,6 +50,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.ProtoMessage;
 import io.grpc.Context;
 import io.grpc.Context.CancellableContext;
 import io.grpc.ManagedChannel;
@@ -414,19 +415,11 @@ final class GrpcEtcdConnection implements EtcdConnection {
         List<LeaseId> ids = new ArrayList<>();
         CodedInputStream fields = CodedInputStream.newInstance(response);
         for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
-            if (WireFormat.getTagFieldNumber(tag) != 2) {
+            if (WireFormat.getTagFieldNumber(tag) == 2) {
+                ids.add(new LeaseId(new ProtoMessage(fields.readBytes()).varint(1)));
+            } else {
                 fields.skipField(tag);
-                continue;
             }
-            int previousLimit = fields.pushLimit(fields.readRawVarint32());
-            for (int field = fields.readTag(); field != 0; field = fields.readTag()) {
-                if (WireFormat.getTagFieldNumber(field) == 1) {
-                    ids.add(new LeaseId(fields.readInt64()));
-                } else {
-                    fields.skipField(field);
-                }
-            }
-            fields.popLimit(previousLimit);
         }
         return ids;
     }
