@@ -129,8 +129,7 @@ public final class ConfigWarnings {
         SourcedValue<List<URI>> advertisedUrls = settings.urls("advertise-client-urls");
         boolean localOnly = !advertisedUrls.value().isEmpty()
                 && advertisedUrls.value().stream().allMatch(url -> isLoopback(url) || EtcdSettings.isWildcard(url));
-        boolean hasRemotePeers = member.initialPeerUrls().stream()
-                .anyMatch(url -> !member.peerUrls().contains(url) && !isLoopback(url));
+        boolean hasRemotePeers = member.initialPeers().keySet().stream().anyMatch(url -> !isLoopback(url));
         if (localOnly && hasRemotePeers) {
             problems.add(
                     ConfigProblem.warning(

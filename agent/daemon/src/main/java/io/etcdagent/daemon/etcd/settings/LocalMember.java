@@ -201,8 +201,7 @@ public record LocalMember(
      * client URL.
      */
     public List<URI> guessPeerClientUrls(URI localClientUrl) {
-        return initialPeerUrls().stream()
-                .filter(url -> !peerUrls().contains(url))
+        return initialPeers().keySet().stream()
                 .map(url -> guessClientUrl(url, localClientUrl))
                 .distinct()
                 .toList();
