@@ -52,18 +52,12 @@ final class EtcdChannel {
     Optional<ManagedChannel> current() {
         long generation = tlsGeneration.getAsLong();
         synchronized (this) {
-            if (generation != currentTlsGeneration && !closed) {
-                currentTlsGeneration = generation;
-                if (current != null) {
-                    // Graceful shutdown: calls and watches in progress continue.
-                    current.shutdown();
-                    current = null;
-                }
-            }
+            boolean reloaded = generation != currentTlsGeneration && !closed;
+            currentTlsGeneration = generation;
             // After a failed connection attempt, gRPC backs off for up to two minutes and fails calls
             // immediately, so a recovered member would still appear to be down.
-            if (current != null && current.getState(false) == ConnectivityState.TRANSIENT_FAILURE) {
-                // Graceful too, so that another thread's pending call fails with the cause and not with the shutdown.
+            if (current != null && (reloaded || current.getState(false) == ConnectivityState.TRANSIENT_FAILURE)) {
+                // Graceful: calls and watches in progress continue, or fail with their cause and not with the shutdown.
                 current.shutdown();
                 current = null;
             }
