@@ -2,6 +2,7 @@ package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;
@@ -21,7 +22,6 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.PrintStream;
-import java.net.URI;
 import java.nio.file.Path;
 import java.time.Clock;
 import java.time.Instant;
@@ -32,7 +32,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Function;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -225,8 +224,7 @@ public record ConfigReport(
     }
 
     private static Optional<SourcedValue<String>> urls(EtcdSettings etcd, String name) {
-        return Optional.of(
-                etcd.urls(name).map(urls -> urls.stream().map(URI::toString).collect(Collectors.joining(","))));
+        return Optional.of(etcd.urls(name).map(Member::joinUrls));
     }
 
     private static void addRow(List<List<String>> rows, String name, Optional<? extends SourcedValue<?>> setting) {

@@ -25,8 +25,6 @@ public final class SelfRestart {
 
     private static final Logger log = LoggerFactory.getLogger(SelfRestart.class);
 
-    private static final String TLS_CHANGED = "etcd is now configured with different TLS files.";
-
     private final ConfigTracker config;
     private final EtcdUnit unit;
     private final Supplier<ClusterView> latestView;
@@ -57,14 +55,13 @@ public final class SelfRestart {
     }
 
     private void updateConfig(UnitState state, boolean onDemand) {
-        ClusterView view = latestView.get();
-        config.update(state.mainPid(), view.localStatus().isPresent(), onDemand);
+        config.update(state.mainPid(), latestView.get().localStatus().isPresent(), onDemand);
     }
 
     /** Requests a restart if the agent can no longer connect to a running etcd with its TLS files. */
     private void checkConnectionSettings() {
         if (config.hasTlsChanged()) {
-            request(TLS_CHANGED);
+            request("etcd is now configured with different TLS files.");
         }
     }
 

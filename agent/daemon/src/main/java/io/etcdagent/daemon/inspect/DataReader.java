@@ -170,7 +170,11 @@ public final class DataReader {
                 .map(member -> MemberFiles.databaseFile(
                         member.settings().dataDirectory().value()));
         return new DataReader(
-                cluster.newDataClient(), cluster::connection, new LocalDatabase(file, advisor), host.time()::nanos);
+                cluster.newDataClient(),
+                cluster::connection,
+                new LocalDatabase(file, advisor),
+                host.time()::nanos,
+                PagePlanner.PageSizes.DEFAULT);
     }
 
     /**
@@ -178,10 +182,6 @@ public final class DataReader {
      *
      * @param members the members to read from, local member first
      */
-    public DataReader(EtcdFailover members, MemberFinder finder, LocalDatabase local, LongSupplier nanoClock) {
-        this(members, finder, local, nanoClock, PagePlanner.PageSizes.DEFAULT);
-    }
-
     DataReader(
             EtcdFailover members,
             MemberFinder finder,

@@ -72,7 +72,8 @@ class DataReaderAuthIT {
                     members,
                     name -> connections.to(cluster.member(0)),
                     LocalDatabases.of(cluster.member(0)),
-                    System::nanoTime));
+                    System::nanoTime,
+                    PagePlanner.PageSizes.DEFAULT));
         }
     }
 

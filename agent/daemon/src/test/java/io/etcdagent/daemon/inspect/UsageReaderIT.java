@@ -90,7 +90,8 @@ class UsageReaderIT {
                 new EtcdFailover(() -> List.of(connection), TIMEOUT, System::nanoTime),
                 name -> connection,
                 LocalDatabases.of(database),
-                () -> nanos.addAndGet(TimeUnit.MICROSECONDS.toNanos(200)));
+                () -> nanos.addAndGet(TimeUnit.MICROSECONDS.toNanos(200)),
+                PagePlanner.PageSizes.DEFAULT);
     }
 
     private static PrefixesQuery allKeys() {
