@@ -7,7 +7,6 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
-import java.util.stream.Stream;
 
 /**
  * Runs systemctl(1), with a timeout on every call. Commands that change a unit are run by the {@link PrivilegedHelper}.
@@ -21,6 +20,8 @@ public final class Systemctl {
 
     private static final long MAX_JOB_POLL_MILLIS = 500;
     private static final long EXIT_POLL_MILLIS = 5;
+    private static final Pattern NO_SYSTEMD = Pattern.compile("System has not been booted with systemd"
+            + "|Failed to connect to .*bus|Failed to get D-Bus connection|Connection timed out");
 
     private final String program;
     private final PrivilegedHelper helper;
@@ -155,7 +156,7 @@ public final class Systemctl {
                     "cannot reach the helper that starts and stops units (" + e.getMessage() + ")", e);
         }
         if (!("\n" + output).endsWith("\nok\n")) {
-            throw Failure.explain(verb, unit.value(), output);
+            throw explainFailure(verb, unit.value(), output);
         }
     }
 
@@ -169,38 +170,22 @@ public final class Systemctl {
             throw new SystemdException("systemctl failed: " + e.getMessage(), e);
         }
         if (!result.succeeded()) {
-            throw Failure.explain("show", subject, result.stderr());
+            throw explainFailure("show", subject, result.stderr());
         }
         return result.stdout();
     }
 
-    /** Classifies a systemctl failure by its error output, and explains it to the operator. */
-    private enum Failure {
-        NO_SYSTEMD(
-                "System has not been booted with systemd|Failed to connect to .*bus|Failed to get D-Bus connection"
-                        + "|Connection timed out",
-                "cannot %1$s %2$s: systemd is not running or its bus is not responding"),
-        MASKED("is masked", "cannot %1$s %2$s: the unit is masked. To unmask it, run: systemctl unmask '%2$s'"),
-        NOT_FOUND(
-                "not found|not loaded",
-                "cannot %1$s %2$s: unit not found. To list all units, run 'systemctl list-units --all'"),
-        OTHER("", "cannot %1$s %2$s");
-
-        private final Pattern stderrPattern;
-        private final String messageFormat;
-
-        Failure(String stderrPattern, String messageFormat) {
-            this.stderrPattern = Pattern.compile(stderrPattern);
-            this.messageFormat = messageFormat;
+    /** Explains a failure to the operator, according to systemctl's error output. */
+    private static SystemdException explainFailure(String verb, String subject, String output) {
+        String cause = "";
+        if (NO_SYSTEMD.matcher(output).find()) {
+            cause = ": systemd is not running or its bus is not responding";
+        } else if (output.contains("is masked")) {
+            cause = ": the unit is masked. To unmask it, run: systemctl unmask '" + subject + "'";
+        } else if (output.contains("not found") || output.contains("not loaded")) {
+            cause = ": unit not found. To list all units, run 'systemctl list-units --all'";
         }
-
-        static SystemdException explain(String verb, String subject, String output) {
-            Failure failure = Stream.of(values())
-                    .filter(candidate -> candidate.stderrPattern.matcher(output).find())
-                    .findFirst()
-                    .orElse(OTHER);
-            return new SystemdException(failure.messageFormat.formatted(verb, subject) + " ("
-                    + output.lines().findFirst().orElse("no message") + ")");
-        }
+        return new SystemdException("cannot " + verb + " " + subject + cause + " ("
+                + output.lines().findFirst().orElse("no message") + ")");
     }
 }
