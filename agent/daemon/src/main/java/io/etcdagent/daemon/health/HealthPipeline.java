@@ -62,7 +62,7 @@ public record HealthPipeline(
                         host.time()),
                 new OwnAddresses(host.settings()::current, host.connections(), dialer, host.network(), host.time()),
                 new LinkProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
-                new TrafficProbe(host.newHttpClient(), host.time()),
+                new TrafficProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
                 new RecentEvents(host.unit()),
                 monitors,
                 reports.localChecks().preflight(),

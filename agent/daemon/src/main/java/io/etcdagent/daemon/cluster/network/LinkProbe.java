@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.network;
 
 import io.etcdagent.daemon.cluster.probe.EtcdMetrics;
+import io.etcdagent.daemon.cluster.probe.ParallelCalls;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Detail;
@@ -19,14 +20,8 @@ import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.Callable;
-import java.util.concurrent.CancellationException;
-import java.util.concurrent.ExecutionException;
+import java.util.Objects;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Future;
-import java.util.concurrent.TimeUnit;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Finds the lost links between followers, which no request uses until one of them leads. A follower's link to the
@@ -36,8 +31,6 @@ import org.slf4j.LoggerFactory;
  * etcd notices a silent link after five seconds (ConnReadTimeout in rafthttp). Not thread-safe.
  */
 public final class LinkProbe {
-
-    private static final Logger log = LoggerFactory.getLogger(LinkProbe.class);
 
     /** The first etcd version that reports its active peers. */
     private static final EtcdVersion MIN_VERSION = new EtcdVersion(3, 4, 0);
@@ -160,38 +153,23 @@ public final class LinkProbe {
 
     private void refresh(Map<MemberId, URI> followers, boolean onDemand) throws InterruptedException {
         long now = time.nanos();
-        List<MemberId> due = new ArrayList<>();
-        List<Callable<EtcdMetrics>> calls = new ArrayList<>();
-        followers.forEach((id, endpoint) -> {
-            Scrape last = scrapes.get(id);
-            if (last == null || !last.isCurrent(now, onDemand)) {
-                due.add(id);
-                calls.add(() -> EtcdMetrics.parse(
-                        http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::containsKey));
-            }
+        List<MemberId> due = followers.keySet().stream().filter(id -> !scrapes.containsKey(id) || !scrapes.get(id).isCurrent(now, onDemand)).toList();
+        Map<MemberId, EtcdMetrics> results = ParallelCalls.run(executor, TIMEOUT, due, id -> {
+            URI endpoint = Objects.requireNonNull(followers.get(id));
+            return () -> EtcdMetrics.parse(http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::containsKey);
         });
-        if (due.isEmpty()) {
-            return;
-        }
-        List<Future<EtcdMetrics>> results = executor.invokeAll(calls, TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
-        for (int index = 0; index < due.size(); index++) {
-            MemberId id = due.get(index);
-            try {
-                scrapes.put(id, toScrape(id, results.get(index).get()));
-            } catch (ExecutionException | CancellationException e) {
-                log.debug("Cannot read the metrics of member {}: {}", id.hex(), e.getMessage());
-                Scrape last = scrapes.get(id);
-                scrapes.put(id, new Scrape(now, false, last == null ? Map.of() : last.inactivePeers()));
-            }
+        for (MemberId id : due) {
+            Map<MemberId, InactivePeer> known = scrapes.containsKey(id) ? scrapes.get(id).inactivePeers() : Map.of();
+            EtcdMetrics metrics = results.get(id);
+            scrapes.put(id, metrics == null ? new Scrape(now, false, known) : toScrape(metrics, known));
         }
     }
 
-    private Scrape toScrape(MemberId id, EtcdMetrics metrics) {
+    private static Scrape toScrape(EtcdMetrics metrics, Map<MemberId, InactivePeer> earlier) {
         long now = metrics.timestampNanos();
-        Scrape last = scrapes.get(id);
         Map<MemberId, InactivePeer> peers = new HashMap<>();
         metrics.load().inactivePeers().forEach((peer, probes) -> {
-            InactivePeer known = last == null ? null : last.inactivePeers().get(peer);
+            InactivePeer known = earlier.get(peer);
             peers.put(peer, known == null ? new InactivePeer(now, probes) : known.update(now, probes));
         });
         return new Scrape(now, true, peers);

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.cluster.network;
 
+import io.etcdagent.daemon.cluster.probe.ParallelCalls;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Detail;
@@ -12,7 +13,6 @@ import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import java.io.IOException;
-import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -21,10 +21,9 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ExecutorService;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Detects a partial network partition: two voters cannot reach each other, although a third receives traffic from both.
@@ -35,8 +34,6 @@ import org.slf4j.LoggerFactory;
  */
 public final class TrafficProbe {
 
-    private static final Logger log = LoggerFactory.getLogger(TrafficProbe.class);
-
     private static final Pattern RECEIVED =
             Pattern.compile("etcd_network_peer_received_bytes_total[{]From=\"([0-9a-f]{1,16})\"[}] (\\S+)");
 
@@ -46,6 +43,7 @@ public final class TrafficProbe {
     private static final Duration PERIOD = Duration.ofSeconds(10);
 
     private final EtcdHttp http;
+    private final ExecutorService executor;
     private final Time time;
 
     private List<Member> serving = List.of();
@@ -56,14 +54,15 @@ public final class TrafficProbe {
 
     private List<Finding> findings = List.of();
 
-    public TrafficProbe(EtcdHttp http, Time time) {
+    public TrafficProbe(EtcdHttp http, ExecutorService executor, Time time) {
         this.http = http;
+        this.executor = executor;
         this.time = time;
         this.periodEnd = time.after(Duration.ZERO);
     }
 
     /** Returns the view with a {@link Symptom#DISCONNECTED} finding for each such link. Reads nothing unless a voter is missing. */
-    public ClusterView apply(ClusterView cluster) {
+    public ClusterView apply(ClusterView cluster) throws InterruptedException {
         if (!cluster.servingVoters().equals(serving)) {
             // Only the traffic after a member has gone missing shows that it is alive.
             serving = cluster.servingVoters();
@@ -114,20 +113,12 @@ public final class TrafficProbe {
     }
 
     /** Returns from whom each voter has received anything since the last call. Omits a voter unless both reads have succeeded. */
-    private Map<MemberId, Set<MemberId>> readSenders(List<MemberObservation> voters) {
+    private Map<MemberId, Set<MemberId>> readSenders(List<MemberObservation> voters) throws InterruptedException {
+        List<MemberObservation> responding = voters.stream().filter(voter -> voter.status().isPresent()).toList();
         Map<MemberId, Map<MemberId, String>> earlier = counters;
         counters = new HashMap<>();
+        ParallelCalls.run(executor, TIMEOUT, responding, voter -> () -> readCounters(voter)).forEach((voter, values) -> counters.put(voter.member().id(), values));
         Map<MemberId, Set<MemberId>> senders = new HashMap<>();
-        for (MemberObservation voter : voters) {
-            MemberId id = voter.member().id();
-            try {
-                if (voter.status().isPresent()) {
-                    counters.put(id, readCounters(voter.endpoint().orElseThrow()));
-                }
-            } catch (IOException e) {
-                log.debug("Cannot read the metrics of member {}: {}", id.hex(), e.getMessage());
-            }
-        }
         counters.forEach((id, current) -> {
             if (earlier.containsKey(id)) {
                 Map<MemberId, String> changed = new HashMap<>(current);
@@ -138,9 +129,9 @@ public final class TrafficProbe {
         return senders;
     }
 
-    private Map<MemberId, String> readCounters(URI endpoint) throws IOException {
+    private Map<MemberId, String> readCounters(MemberObservation voter) throws IOException {
         Map<MemberId, String> values = new HashMap<>();
-        for (String line : http.readMetrics(endpoint, RECEIVED, TIMEOUT)) {
+        for (String line : http.readMetrics(voter.endpoint().orElseThrow(), RECEIVED, TIMEOUT)) {
             Matcher sample = RECEIVED.matcher(line);
             if (sample.matches()) {
                 values.put(MemberId.parse(sample.group(1)), sample.group(2));

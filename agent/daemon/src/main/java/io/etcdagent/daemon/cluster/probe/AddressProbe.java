@@ -11,18 +11,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.Callable;
-import java.util.concurrent.CancellationException;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /** Measures whether addresses lead to this host. Name resolution may hang, so every check has a timeout. */
 public final class AddressProbe {
-
-    private static final Logger log = LoggerFactory.getLogger(AddressProbe.class);
 
     private static final Duration TIMEOUT = Duration.ofSeconds(1);
 
@@ -66,13 +59,6 @@ public final class AddressProbe {
     }
 
     private boolean isTrue(Callable<Boolean> check) throws InterruptedException {
-        try {
-            return executor.invokeAll(List.of(check), TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                    .get(0)
-                    .get();
-        } catch (ExecutionException | CancellationException e) {
-            log.debug("Cannot check an address", e);
-            return false;
-        }
+        return ParallelCalls.run(executor, TIMEOUT, List.of("an address"), subject -> check).containsValue(true);
     }
 }

@@ -291,23 +291,15 @@ public final class ClusterProbe {
 
     /** Returns the previous view with new statuses, or empty if a status is missing or has changed. */
     private Optional<ClusterView> refreshStatuses(ClusterView previous) throws InterruptedException {
-        List<Callable<MemberStatus>> calls = previous.observations().stream()
-                .<Callable<MemberStatus>>map(observation -> () ->
-                        connections.get(observation.endpoint().orElseThrow()).status(CALL_TIMEOUT))
-                .toList();
-        List<Future<MemberStatus>> futures = executor.invokeAll(calls, PROBE_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS);
+        Map<MemberObservation, MemberStatus> statuses = ParallelCalls.run(executor, PROBE_TIMEOUT, previous.observations(), member -> () -> connections.get(member.endpoint().orElseThrow()).status(CALL_TIMEOUT));
         List<MemberObservation> refreshed = new ArrayList<>();
         for (MemberObservation observation : previous.observations()) {
-            try {
-                MemberStatus status = futures.get(refreshed.size()).get();
-                if (!status.isUnchangedSince(observation.status().orElseThrow())) {
-                    return Optional.empty();
-                }
-                refreshed.add(observation.withStatus(status));
-            } catch (ExecutionException | CancellationException e) {
+            MemberStatus status = statuses.get(observation);
+            if (status == null || !status.isUnchangedSince(observation.status().orElseThrow())) {
                 // The caller falls back to a full probe, which reports the cause.
                 return Optional.empty();
             }
+            refreshed.add(observation.withStatus(status));
         }
         previous.members().ifPresent(cache::updateList);
         return Optional.of(previous.toBuilder()
@@ -543,30 +535,13 @@ public final class ClusterProbe {
         List<MemberObservation> unreachable = observations.stream()
                 .filter(observation -> observation.liveness() == Liveness.UNKNOWN)
                 .toList();
-        if (unreachable.isEmpty()) {
-            return;
-        }
-        List<Callable<Liveness>> probes = new ArrayList<>();
-        for (MemberObservation observation : unreachable) {
+        Map<MemberObservation, Liveness> results = ParallelCalls.run(executor, deadline.remaining(), unreachable, observation -> {
             ProbeTarget target = targets.apply(observation.member());
             Set<URI> misdirected = target.findResponse(responses).misdirected();
-            List<URI> urls = Stream.concat(observation.member().peerUrls().stream(), target.endpoints().stream())
-                    .filter(url -> !misdirected.contains(url))
-                    .toList();
-            probes.add(() -> probeLiveness(urls, deadline));
-        }
-        List<Future<Liveness>> results =
-                executor.invokeAll(probes, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
-        for (int i = 0; i < unreachable.size(); i++) {
-            MemberObservation observation = unreachable.get(i);
-            try {
-                observations.set(
-                        observations.indexOf(observation),
-                        observation.withLiveness(results.get(i).get()));
-            } catch (ExecutionException | CancellationException e) {
-                log.debug("Cannot probe the ports of {}", observation.member().label(), e);
-            }
-        }
+            List<URI> urls = Stream.concat(observation.member().peerUrls().stream(), target.endpoints().stream()).filter(url -> !misdirected.contains(url)).toList();
+            return () -> probeLiveness(urls, deadline);
+        });
+        observations.replaceAll(member -> member.withLiveness(results.getOrDefault(member, member.liveness())));
     }
 
     private Liveness probeLiveness(List<URI> urls, Deadline deadline) {
@@ -704,16 +679,7 @@ public final class ClusterProbe {
         if (local == null) {
             return Optional.empty();
         }
-        URI endpoint = localEndpoint;
-        List<Callable<Optional<StoredCluster>>> read = List.of(() -> bootstrap.read(local, endpoint));
-        try {
-            return executor.invokeAll(read, CALL_TIMEOUT.toNanos(), TimeUnit.NANOSECONDS)
-                    .get(0)
-                    .get();
-        } catch (ExecutionException | CancellationException e) {
-            log.debug("Cannot read the members from etcd's data", e);
-            return Optional.empty();
-        }
+        return ParallelCalls.run(executor, CALL_TIMEOUT, List.of(localEndpoint), url -> () -> bootstrap.read(local, url)).getOrDefault(localEndpoint, Optional.empty());
     }
 
     private static boolean isSilent(Map<ProbeTarget, ProbeResponse> responses) {
