@@ -2,7 +2,6 @@ package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.assessment.DataInspector;
 import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
-import io.etcdagent.daemon.cluster.assessment.StoredMembers;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
 import io.etcdagent.daemon.cluster.probe.AddressProbe;
@@ -46,8 +45,7 @@ public final class ClusterServices {
                 new MemberCache(host.stateDirectory(), time),
                 host.probeExecutor(),
                 time,
-                rollbacks::lossesIn,
-                new StoredMembers());
+                rollbacks::lossesIn);
         HealthMonitor health = new HealthMonitor(probe, host.unit(), host.healthInterval(), time);
         access = new ClusterAccess(
                 probe, health, connections, settings::endpoint, host.keys(), host.healthInterval(), time);

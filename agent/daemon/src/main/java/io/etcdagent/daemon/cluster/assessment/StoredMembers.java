@@ -1,7 +1,5 @@
 package io.etcdagent.daemon.cluster.assessment;
 
-import io.etcdagent.daemon.cluster.probe.ClusterProbe.Bootstrap;
-import io.etcdagent.daemon.cluster.probe.ClusterProbe.StoredCluster;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -23,14 +21,21 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /** Reads the members from etcd's data, for an agent that has never reached the cluster. Thread-safe. */
-public final class StoredMembers implements Bootstrap {
+public final class StoredMembers {
+
+    /**
+     * The members according to etcd's data, and the one that the data belongs to.
+     *
+     * @param blank whether the data ends before the first election
+     */
+    public record StoredCluster(MemberList members, MemberId owner, boolean blank) {}
 
     private static final Logger log = LoggerFactory.getLogger(StoredMembers.class);
 
     /** Whether a read is in progress. One that hangs on the disk cannot be interrupted, so no other may start. */
     private final AtomicBoolean reading = new AtomicBoolean();
 
-    @Override
+    /** Reads etcd's data, and may block. Missing client URLs are guessed from the local endpoint. */
     public Optional<StoredCluster> read(LocalMember settings, URI localEndpoint) {
         if (!reading.compareAndSet(false, true)) {
             return Optional.empty();

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.cluster.probe;
 
+import io.etcdagent.daemon.cluster.assessment.StoredMembers;
+import io.etcdagent.daemon.cluster.assessment.StoredMembers.StoredCluster;
 import io.etcdagent.daemon.cluster.probe.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.ClusterMismatch;
@@ -78,23 +80,6 @@ public final class ClusterProbe {
 
     /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
-
-    /**
-     * The members according to etcd's data, and the one that the data belongs to.
-     *
-     * @param blank whether the data ends before the first election
-     */
-    public record StoredCluster(MemberList members, MemberId owner, boolean blank) {}
-
-    /**
-     * Reads the members from etcd's data. This is the last resort of an agent that has never reached its cluster, as
-     * after an installation during an outage.
-     */
-    public interface Bootstrap {
-
-        /** Reads etcd's data, and may block. Missing client URLs are guessed from the local endpoint. */
-        Optional<StoredCluster> read(LocalMember settings, URI localEndpoint);
-    }
 
     /**
      * A member to query.
@@ -179,7 +164,7 @@ public final class ClusterProbe {
     private final ExecutorService executor;
     private final Time time;
     private final Function<ClusterId, DataLoss> dataLoss;
-    private final Bootstrap bootstrap;
+    private final StoredMembers storedMembers = new StoredMembers();
 
     /** The local member's client URL. It must not change during a probe: responses are looked up by endpoint. */
     private URI localEndpoint;
@@ -204,8 +189,7 @@ public final class ClusterProbe {
             MemberCache cache,
             ExecutorService executor,
             Time time,
-            Function<ClusterId, DataLoss> dataLoss,
-            Bootstrap bootstrap) {
+            Function<ClusterId, DataLoss> dataLoss) {
         this.connections = connections;
         this.localEndpointSource = localEndpointSource;
         this.localEndpoint = localEndpointSource.get();
@@ -215,7 +199,6 @@ public final class ClusterProbe {
         this.executor = executor;
         this.time = time;
         this.dataLoss = dataLoss;
-        this.bootstrap = bootstrap;
     }
 
     /**
@@ -679,7 +662,7 @@ public final class ClusterProbe {
         if (local == null) {
             return Optional.empty();
         }
-        return ParallelCalls.run(executor, CALL_TIMEOUT, List.of(localEndpoint), url -> () -> bootstrap.read(local, url)).getOrDefault(localEndpoint, Optional.empty());
+        return ParallelCalls.run(executor, CALL_TIMEOUT, List.of(localEndpoint), url -> () -> storedMembers.read(local, url)).getOrDefault(localEndpoint, Optional.empty());
     }
 
     private static boolean isSilent(Map<ProbeTarget, ProbeResponse> responses) {

@@ -40,8 +40,7 @@ public final class TestObserver implements AutoCloseable {
                 new MemberCache(stateDirectory, new SystemTime()),
                 executor,
                 new SystemTime(),
-                clusterId -> DataLoss.NONE,
-                (settings, endpoint) -> Optional.empty());
+                clusterId -> DataLoss.NONE);
     }
 
     public static TestObserver forMember(EtcdProcess member, Path stateDirectory) {
