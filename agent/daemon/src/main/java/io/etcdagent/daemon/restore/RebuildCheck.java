@@ -8,7 +8,7 @@ import io.etcdagent.daemon.cluster.assessment.StoredMembers;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
-import io.etcdagent.daemon.cluster.view.HighWaterMarks.HighWaterMark;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -109,9 +109,9 @@ public final class RebuildCheck {
         ClusterView cluster = observation.cluster();
         Map<URI, MemberList> conflictingClusters =
                 restore.replacement().otherClusters().findCompetingClusters();
-        HighWaterMark highWaterMark = cluster.members()
+        Mark highWaterMark = cluster.members()
                 .map(list -> restore.replacement().rollbacks().highWaterMark(list.clusterId()))
-                .orElse(HighWaterMark.NONE);
+                .orElse(Mark.NONE);
 
         PreStopState localState = preStopState.orElseGet(() -> capturePreStopState(observation));
         DataSource source = stagedBackup.orElseGet(() -> restoredData.sourceWithToolCheck(backup));

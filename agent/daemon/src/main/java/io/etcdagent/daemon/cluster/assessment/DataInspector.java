@@ -3,7 +3,7 @@ package io.etcdagent.daemon.cluster.assessment;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
-import io.etcdagent.daemon.cluster.view.HighWaterMarks.HighWaterMark;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -30,7 +30,7 @@ public record DataInspector(
         Supplier<Optional<LocalMember>> config,
         EtcdConnections connections,
         Keys keys,
-        Function<ClusterId, HighWaterMark> highWaterMark) {
+        Function<ClusterId, Mark> highWaterMark) {
 
     private static final Logger log = LoggerFactory.getLogger(DataInspector.class);
 

@@ -14,7 +14,6 @@ import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Acceptance;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Claim;
-import io.etcdagent.daemon.cluster.view.HighWaterMarks.HighWaterMark;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Loss;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Marks;
@@ -419,13 +418,9 @@ public final class RollbackDetector implements AutoCloseable {
     }
 
     /** Returns the highest known position of the given cluster. Does not require a quorum. Thread-safe. */
-    public HighWaterMark highWaterMark(ClusterId id) {
+    public Mark highWaterMark(ClusterId id) {
         PersistedState current = state;
-        if (!current.clusterId().equals(id.hex())) {
-            return HighWaterMark.NONE;
-        }
-        Mark mark = current.clusterMark().merge(current.localMark());
-        return new HighWaterMark(mark.term(), mark.index());
+        return current.clusterId().equals(id.hex()) ? current.clusterMark().merge(current.localMark()) : Mark.NONE;
     }
 
     /**

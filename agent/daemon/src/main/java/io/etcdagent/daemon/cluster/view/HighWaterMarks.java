@@ -123,12 +123,6 @@ public final class HighWaterMarks {
         }
     }
 
-    /** The highest log position that a cluster is known to have reached. */
-    public record HighWaterMark(long term, long index) {
-
-        public static final HighWaterMark NONE = new HighWaterMark(0, 0);
-    }
-
     /**
      * Evidence of lost data. It is kept even after the member or cluster catches up, because catching up restores
      * neither lost writes nor a lost vote.
