@@ -37,6 +37,7 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.ReadDatabase;
@@ -84,7 +85,7 @@ final class FailureCatalog {
     private static final Step CHECK_DISK =
             Step.here("Check the kernel log for disk errors", new Shell("dmesg -T | tail -50"));
 
-    static final List<Failure> ALL = withStatedErrors(
+    static final List<Failure> ALL = List.of(
             // The unit
             failure(DiagnosisId.STOPPED_FOR_MAINTENANCE, FATAL)
                     .kind(UNIT_STATE)
@@ -348,7 +349,12 @@ final class FailureCatalog {
                             "Do not start it unless its hash matched theirs: it would serve its own data.",
                             OPERATOR_DECISION),
             // Binary, settings and addresses
-            failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
+            statedError(DiagnosisId.PORT_IN_USE, "bind: address already in use", "Stop the process that has the port, or change etcd's listen URLs. To find it", new Shell("ss -ltnp")),
+    statedError(DiagnosisId.ADDRESS_NOT_AVAILABLE, "bind: cannot assign requested address|listen tcp[^\"]*no such host", "Restore the address, or correct etcd's settings. To list the host's addresses", new Shell("ip -br address")),
+    statedError(DiagnosisId.TLS_FILES, "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission denied)" + "|tls: private key does not match public key|tls: failed to find any PEM data" + "|PEM inputs may have been switched|could not get certs", "Correct the certificate, key or CA file, or make it readable by etcd's user", Control.SETTINGS),
+    statedError(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, "couldn't find local name \"\" in the initial cluster configuration", "Correct ETCD_NAME or ETCD_INITIAL_CLUSTER", Control.SETTINGS),
+    statedError(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, "--initial-[a-z-]+ has .* but missing from --initial-[a-z-]+|failed to resolve .* to match --initial-cluster", "Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER", Control.SETTINGS),
+    failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
                     .describe("{member} is configured to listen on an HTTPS URL but has no certificate for it.")
@@ -622,13 +628,9 @@ final class FailureCatalog {
         };
     }
 
-    /** Returns the entries, with each {@link StatedError} at the start of those about settings. */
-    private static List<Failure> withStatedErrors(Failure... entries) {
-        List<Failure> all = new ArrayList<>(List.of(entries));
-        all.addAll(
-                all.stream().map(Failure::id).toList().indexOf(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS),
-                Stream.of(StatedError.values()).map(StatedError::toFailure).toList());
-        return List.copyOf(all);
+    /** Returns the entry for an error in etcd's settings whose log line says it all, in the words that the other hosts use for it. */
+    private static Failure statedError(DiagnosisId id, String regex, String fix, Action check) {
+        return failure(id, FATAL).logPatterns(regex).describe("{member} is down because " + Finding.describeCause(id) + "{error}.").nextStep(fix, check).thenRetry().build("Do not wipe or replace the member, or disable TLS, to work around this.", NOT_RECOMMENDED);
     }
 
     /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
