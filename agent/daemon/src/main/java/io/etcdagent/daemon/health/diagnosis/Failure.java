@@ -177,6 +177,11 @@ record Failure(
             return this;
         }
 
+        /** Builds an entry for a failure that replacing the member would not fix. */
+        Failure build(String warning) {
+            return build(warning, RecoveryAdvice.NOT_RECOMMENDED);
+        }
+
         Failure build(String warning, RecoveryAdvice recovery) {
             return new Failure(
                     id,

@@ -93,13 +93,12 @@ final class FailureCatalog {
                     .describe("{member} was stopped for maintenance by this agent.")
                     .explain("The member stays down until an operator starts it.")
                     .build(
-                            "Do not start {unit} with systemctl, because the disruption record would remain.",
-                            NOT_RECOMMENDED),
+                            "Do not start {unit} with systemctl, because the disruption record would remain."),
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
                     .nextStep("Find out why it was masked. Then", Control.UNMASK)
-                    .build("Do not unmask the unit while maintenance on its data is in progress.", NOT_RECOMMENDED),
+                    .build("Do not unmask the unit while maintenance on its data is in progress."),
             failure(DiagnosisId.UNIT_UNUSABLE, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.NOT_FOUND, UnitException.Kind.LOAD_FAILED))
                     .describe(evidence -> isUnitMissing(evidence)
@@ -112,7 +111,7 @@ final class FailureCatalog {
                                             new Shell("systemctl list-unit-files '*etcd*'"))
                                     : Step.here(
                                             "Correct the unit file or its drop-ins. To see the error", Control.STATUS)))
-                    .build("Do not start etcd outside its unit.", NOT_RECOMMENDED),
+                    .build("Do not start etcd outside its unit."),
             // Precedes the failures whose advice is to start etcd, because this member must not be started.
             failure(DiagnosisId.WIPED, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
@@ -134,7 +133,7 @@ final class FailureCatalog {
                     .nextStep(FailureCatalog::correctUnit)
                     .nextStep("Reload the unit", new Shell("systemctl daemon-reload"))
                     .thenRetry()
-                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_MODIFY_DATA),
             failure(DiagnosisId.KILLED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitKilled)
@@ -143,7 +142,7 @@ final class FailureCatalog {
                             : "{member} is down because its process was killed{unitError}.")
                     .nextStep(FailureCatalog::findSignalSource)
                     .thenRetry()
-                    .build("Do not delete or modify {data}. The data does not need to be repaired.", NOT_RECOMMENDED),
+                    .build("Do not delete or modify {data}. The data does not need to be repaired."),
             failure(DiagnosisId.START_TIMED_OUT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult(ServiceResult.TIMEOUT))
@@ -153,7 +152,7 @@ final class FailureCatalog {
                     .describe("{member} is down because its start timed out (TimeoutStartSec=).")
                     .explain(
                             "With Type=notify, etcd is ready only once it has a quorum. systemd waits 90 s by default.")
-                    .build("Do not wipe any data: it is not the cause.", NOT_RECOMMENDED),
+                    .build("Do not wipe any data: it is not the cause."),
             failure(DiagnosisId.START_LIMIT, DEGRADED)
                     .kind(UNIT_STATE)
                     .provenBy(unitResult(ServiceResult.START_LIMIT_HIT))
@@ -161,20 +160,19 @@ final class FailureCatalog {
                     .explain("etcd exited too many times in a short period.")
                     .nextStep("Find and fix the cause of the exits", Control.LOG)
                     .thenRetry()
-                    .build("Do not raise StartLimitBurst= to work around this.", NOT_RECOMMENDED),
+                    .build("Do not raise StartLimitBurst= to work around this."),
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
                     .unless(ClusterEvidence::lostWrites, Evidence::unitSetupFailed)
                     .describe(FailureCatalog::describeStop)
-                    .build("Do not replace the member only because it is stopped.", NOT_RECOMMENDED),
+                    .build("Do not replace the member only because it is stopped."),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .describe("{member} is down, and its settings or files have changed since etcd last exited.")
                     .build(
-                            "Do not replace the member based on errors that were logged before the change.",
-                            NOT_RECOMMENDED),
+                            "Do not replace the member based on errors that were logged before the change."),
 
             // Data and disk
             failure(DiagnosisId.CLONED_HOST, FATAL)
@@ -184,7 +182,7 @@ final class FailureCatalog {
                     .explain(
                             "Its disk or its settings were copied. Only if that member was moved here for good, update its peer URL in the member list.")
                     .nextStep(FailureCatalog::separateFromOriginal)
-                    .build("Do not start etcd: the same member would run twice.", NOT_RECOMMENDED),
+                    .build("Do not start etcd: the same member would run twice."),
             failure(DiagnosisId.STRAY_MEMBER, FATAL)
                     .kind(DATA)
                     .provenBy(DiskEvidence::dataFromOtherCluster, Evidence::quorumWithoutMember)
@@ -200,7 +198,7 @@ final class FailureCatalog {
                             "Set ETCD_DATA_DIR (data-dir in a config file) to the member's data directory",
                             Control.SETTINGS)
                     .thenRetry()
-                    .build(DO_NOT_REPLACE_FOR_SETTINGS, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS),
             failure(DiagnosisId.DATA_DIR_MISSING, FATAL)
                     .kind(EXIT)
                     .provenBy(Evidence::notServing, ExitEvidence::cannotCreateDataDirectory)
@@ -210,7 +208,7 @@ final class FailureCatalog {
                             "Mount its volume, correct ETCD_DATA_DIR, or create the directory for etcd's user",
                             Control.SETTINGS)
                     .thenRetry()
-                    .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
+                    .build(DO_NOT_RUN_AS_ROOT),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
                     .preconditions(
@@ -282,7 +280,7 @@ final class FailureCatalog {
                             "Free up space by deleting files that do not belong to etcd. To check",
                             evidence -> new Shell("df -h " + ShellWords.quote(evidence.dataDirectory())))
                     .thenRetry()
-                    .build("Do not delete files under {data}.", NOT_RECOMMENDED),
+                    .build("Do not delete files under {data}."),
             // Likewise.
             failure(DiagnosisId.DISK_FAILING, FATAL)
                     .logPatterns("input/output error", "structure needs cleaning")
@@ -305,7 +303,7 @@ final class FailureCatalog {
                     .explain("SELinux and AppArmor can deny access too.")
                     .nextStep(evidence -> relieveHostOr(evidence, correctOwner(evidence)))
                     .thenRetry()
-                    .build(DO_NOT_RUN_AS_ROOT, NOT_RECOMMENDED),
+                    .build(DO_NOT_RUN_AS_ROOT),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
                     .logPatterns("db file is flocked by another process, or taking too long")
                     .logPatterns("another etcd process is using \"\" and holds the file lock")
@@ -316,8 +314,7 @@ final class FailureCatalog {
                             "Find the process and stop it",
                             evidence -> new Shell("fuser -v " + ShellWords.quote(evidence.databaseFile())))
                     .build(
-                            "Do not move or delete the file: the lock is released when the process exits.",
-                            NOT_RECOMMENDED),
+                            "Do not move or delete the file: the lock is released when the process exits."),
             failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
                     .logPatterns("freepages: failed to get all reachable pages")
                     .logPatterns("page \\d+ already freed")
@@ -362,7 +359,7 @@ final class FailureCatalog {
                             "In a config file, the keys are cert-file and key-file under both client-transport-security and peer-transport-security. etcd ignores other names.")
                     .nextStep("Set the certificate and the key", Control.SETTINGS)
                     .thenRetry()
-                    .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_INTACT_DATA),
             failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
                     .logPatterns(
                             "(?:create wal error|failed to create WAL|temporary WAL directory).*: device or resource"
@@ -372,13 +369,13 @@ final class FailureCatalog {
                             "etcd creates the directory under a temporary name and renames it, which fails for a mount point.")
                     .nextStep("Set ETCD_WAL_DIR to a subdirectory of the volume", Control.SETTINGS)
                     .thenRetry()
-                    .build("Do not replace the member: nothing has been written yet.", NOT_RECOMMENDED),
+                    .build("Do not replace the member: nothing has been written yet."),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("etcd on {member} could not resolve a host name in its peer URLs.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
                     .nextStep("Correct DNS, /etc/hosts or the URL. To test the result", FailureCatalog::resolvePeers)
-                    .build(DO_NOT_MODIFY_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_MODIFY_DATA),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
                     .logPatterns("detected disallowed v2 WAL")
                     .logPatterns("detected disallowed custom content in v2store")
@@ -388,8 +385,7 @@ final class FailureCatalog {
                     .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")
                     .thenRetry()
                     .build(
-                            "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide).",
-                            NOT_RECOMMENDED),
+                            "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide)."),
             failure(DiagnosisId.VERSION_TOO_OLD, FATAL)
                     .logPatterns("invalid downgrade; .*lower than determined cluster version")
                     .logPatterns("cluster cannot be downgraded")
@@ -398,7 +394,7 @@ final class FailureCatalog {
                     .explain("A downgrade to an older minor version must be enabled explicitly.")
                     .nextStep(FailureCatalog::installClusterVersion)
                     .thenRetry()
-                    .build("Do not wipe or replace the member: the etcd version is the cause.", NOT_RECOMMENDED),
+                    .build("Do not wipe or replace the member: the etcd version is the cause."),
 
             // Membership
             failure(DiagnosisId.REMOVAL_APPLIED_TWICE, FATAL)
@@ -440,7 +436,7 @@ final class FailureCatalog {
                     .explain("A member without a WAL must fetch the member list from a peer.")
                     .nextStep(Step.here("To check the peers", Show.CAUSE).on(Place.OTHER_HOSTS))
                     .nextStep("Test the connection from this host", FailureCatalog::contactPeer)
-                    .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing.", NOT_RECOMMENDED),
+                    .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing."),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
                     .unless(DiskEvidence::dataFromOtherCluster)
@@ -496,7 +492,7 @@ final class FailureCatalog {
                                             "Renew the certificate; etcd needs no restart. To list the files",
                                             ControlAgent.CHECK_CONFIG)))
                     .nextStep(Step.manual(Thresholds.CA_ROTATION_GUIDE).optional())
-                    .build(DO_NOT_DISABLE_TLS, NOT_RECOMMENDED),
+                    .build(DO_NOT_DISABLE_TLS),
 
             // Cluster state and performance
             failure(DiagnosisId.MEMBER_STALLED, BLOCKING)
@@ -516,8 +512,7 @@ final class FailureCatalog {
                     .definedBy(Evidence::noQuorum)
                     .describe(Quorum.UNREACHABLE.describe())
                     .build(
-                            "Do not use --force-new-cluster, wipe a member, or start one that has no data.",
-                            NOT_RECOMMENDED),
+                            "Do not use --force-new-cluster, wipe a member, or start one that has no data."),
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
                     .unless(ClusterEvidence::serverTlsFault, Evidence::tlsFilesUnusable)
@@ -527,8 +522,7 @@ final class FailureCatalog {
                             ControlAgent.CHECK_CONFIG)
                     .nextStep(ClusterEvidence::tlsRemedy)
                     .build(
-                            "Do not replace or rebuild anything until the agent can query the members.",
-                            NOT_RECOMMENDED),
+                            "Do not replace or rebuild anything until the agent can query the members."),
             failure(DiagnosisId.CORRUPT, BLOCKING)
                     .logPatterns("etcdserver: corrupt cluster")
                     .logPatterns("alarm CORRUPT raised", "alarm raised.*CORRUPT")
@@ -549,11 +543,11 @@ final class FailureCatalog {
                     // The alarm cannot be cleared until one of two clusters has been discarded.
                     .unless(Evidence::noServingVoter, ClusterEvidence::twoClusters)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
-                    .build("Do not raise the quota until you know what is using the space.", NOT_RECOMMENDED),
+                    .build("Do not raise the quota until you know what is using the space."),
             failure(DiagnosisId.MEMBER_ABSENT, DEGRADED)
                     .provenBy(ClusterEvidence::memberAbsent)
                     .describe("Another member has been down for a long time, which blocks restarts.")
-                    .build("Do not remove the member if it can still be started.", NOT_RECOMMENDED),
+                    .build("Do not remove the member if it can still be started."),
 
             // Exits without a more specific diagnosis
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)
@@ -565,7 +559,7 @@ final class FailureCatalog {
                     .nextStep(evidence -> relieveHostOr(
                             evidence, List.of(Step.here("Correct the error shown in the log line", Control.SETTINGS))))
                     .thenRetry()
-                    .build(DO_NOT_REPLACE_INTACT_DATA, NOT_RECOMMENDED),
+                    .build(DO_NOT_REPLACE_INTACT_DATA),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::crashedWhileLoadingData)
@@ -618,19 +612,19 @@ final class FailureCatalog {
                         .describe(
                                 "{member} and its peers have different cluster IDs, which etcd derives from ETCD_INITIAL_CLUSTER_TOKEN and ETCD_INITIAL_CLUSTER{difference}.")
                         .nextStep("For one cluster ID, give all hosts the same token and list", Control.SETTINGS)
-                        .build(DO_NOT_MODIFY_QUORUM, NOT_RECOMMENDED);
+                        .build(DO_NOT_MODIFY_QUORUM);
             case BOOTSTRAP_PEERS_UNREACHABLE ->
                 variant.describe(
                                 "{member} has ETCD_INITIAL_CLUSTER_STATE=existing, but finds no cluster that it can join.")
                         .nextStep("Only if the cluster is new, change that setting to new", Control.SETTINGS)
-                        .build(DO_NOT_FORCE, NOT_RECOMMENDED);
+                        .build(DO_NOT_FORCE);
             default -> entry;
         };
     }
 
     /** Returns the entry for an error in etcd's settings whose log line says it all, in the words that the other hosts use for it. */
     private static Failure statedError(DiagnosisId id, String regex, String fix, Action check) {
-        return failure(id, FATAL).logPatterns(regex).describe("{member} is down because " + Finding.describeCause(id) + "{error}.").nextStep(fix, check).thenRetry().build("Do not wipe or replace the member, or disable TLS, to work around this.", NOT_RECOMMENDED);
+        return failure(id, FATAL).logPatterns(regex).describe("{member} is down because " + Finding.describeCause(id) + "{error}.").nextStep(fix, check).thenRetry().build("Do not wipe or replace the member, or disable TLS, to work around this.");
     }
 
     /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
@@ -646,7 +640,7 @@ final class FailureCatalog {
             return failure(DiagnosisId.START_BLOCKED, FATAL)
                     .describe(finding.message())
                     .nextStep(evidence -> finding.nextSteps())
-                    .build("Do not force etcd to start: two clusters could accept writes.", NOT_RECOMMENDED);
+                    .build("Do not force etcd to start: two clusters could accept writes.");
         }
         boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
                 || finding.kind() == PreflightFinding.Kind.WAL_UNUSABLE
@@ -692,8 +686,7 @@ final class FailureCatalog {
                 : entry.build(
                         finding.symptom().isEvidence()
                                 ? "This alone is no reason to replace a member."
-                                : "Replacing a member would not fix this: its data is not the cause.",
-                        NOT_RECOMMENDED);
+                                : "Replacing a member would not fix this: its data is not the cause.");
     }
 
     private static Shell resolvePeers(Evidence evidence) {
@@ -799,10 +792,10 @@ final class FailureCatalog {
     }
 
     /** Returns the steps for an error of the operating system whose remedy is the same wherever etcd has met it. */
-    private static List<Step> relieveHost(Evidence evidence) {
+    private static List<Step> relieveHostOr(Evidence evidence, List<Step> otherwise) {
         OsError error = ExitEvidence.osError(evidence).orElse(null);
         if (error == null) {
-            return List.of();
+            return otherwise;
         }
         Optional<String> directory = ExitEvidence.directoryInError(evidence).map(ShellWords::quote);
         return switch (error) {
@@ -821,17 +814,9 @@ final class FailureCatalog {
                         new Shell("df -h; df -i")));
             case TOO_MANY_FILES, FILE_TOO_LARGE, NO_MEMORY, NO_THREADS ->
                 List.of(Step.here("Raise that limit for etcd", Control.SETTINGS));
-            case NOT_A_DIRECTORY ->
-                directory.stream()
-                        .map(path -> Step.here("Correct the path. To see its parts", new Shell("namei -l " + path)))
-                        .toList();
-            default -> List.of();
+            case NOT_A_DIRECTORY -> directory.map(path -> List.of(Step.here("Correct the path. To see its parts", new Shell("namei -l " + path)))).orElse(otherwise);
+            default -> otherwise;
         };
-    }
-
-    private static List<Step> relieveHostOr(Evidence evidence, List<Step> otherwise) {
-        List<Step> steps = relieveHost(evidence);
-        return steps.isEmpty() ? otherwise : steps;
     }
 
     private static List<Step> correctOwner(Evidence evidence) {
