@@ -118,11 +118,9 @@ public final class JoinGates {
          * this host's peer URL belong. If they are open although that is down, the member is alive elsewhere.
          */
         public ClusterView asJoinTarget(ClusterView cluster) {
-            return cluster.toBuilder()
-                    .observations(cluster.observations().stream()
+            return cluster.with(copy -> copy.observations(cluster.observations().stream()
                             .map(probe -> isLocalEtcd(probe, cluster) ? probe.withLiveness(Liveness.DEAD) : probe)
-                            .toList())
-                    .build();
+                            .toList()));
         }
 
         private boolean isLocalEtcd(MemberObservation probe, ClusterView cluster) {

@@ -97,7 +97,7 @@ public final class RecentEvents {
             }
             previous = view;
         }
-        return view.toBuilder().absences(absences.update(view, record)).build().withFindings(findings(now));
+        return view.with(copy -> copy.absences(absences.update(view, record))).withFindings(findings(now));
     }
 
     private void recordExit(ClusterView view, Member local, UnitState state) {

@@ -182,9 +182,8 @@ public final class ClusterAccess {
     public ClusterView preview(MemberList members, Function<ClusterView, DataLoss> publishedLosses) {
         ClusterView view = probe.preview(members);
         ClusterView current = latestView();
-        return view.toBuilder()
-                .dataLoss(current.members().equals(view.members()) ? current.dataLoss() : publishedLosses.apply(view))
-                .build();
+        DataLoss loss = current.members().equals(view.members()) ? current.dataLoss() : publishedLosses.apply(view);
+        return view.with(copy -> copy.dataLoss(loss));
     }
 
     /** Returns whether the local member is healthy at the latest check and at a new one, which finds a rollback. */

@@ -190,11 +190,8 @@ public final class ConnectionProbe {
                         .toList(),
                 cluster);
         silent = targets.stream().filter(target -> isSilent(target, cluster)).collect(Collectors.toSet());
-        return cluster.toBuilder()
-                .observations(cluster.observations().stream()
-                        .map(this::applyClientFailure)
-                        .toList())
-                .build()
+        List<MemberObservation> members = cluster.observations().stream().map(this::applyClientFailure).toList();
+        return cluster.with(copy -> copy.observations(members))
                 .withFindings(Finding.merge(targets.stream()
                         .filter(target -> target.peerPort() || !cluster.isLocal(target.member()))
                         .flatMap(target -> lastingFinding(target, now, cluster).stream())));

@@ -285,11 +285,9 @@ public final class ClusterProbe {
             refreshed.add(observation.withStatus(status));
         }
         previous.members().ifPresent(cache::updateList);
-        return Optional.of(previous.toBuilder()
-                .observations(refreshed)
+        return Optional.of(previous.with(copy -> copy.observations(refreshed)
                 .observedAtNanos(time.nanos())
-                .dataLoss(findDataLoss(previous.members()))
-                .build());
+                .dataLoss(findDataLoss(previous.members()))));
     }
 
     private DataLoss findDataLoss(Optional<MemberList> list) {

@@ -289,7 +289,7 @@ public final class RollbackDetector implements AutoCloseable {
                 }
             });
         }
-        return view.toBuilder().dataLoss(lossesIn(list.clusterId())).build();
+        return view.with(copy -> copy.dataLoss(lossesIn(list.clusterId())));
     }
 
     /**
@@ -326,7 +326,7 @@ public final class RollbackDetector implements AutoCloseable {
                 save();
             }
         });
-        return view.toBuilder().dataLoss(losses()).build();
+        return view.with(copy -> copy.dataLoss(losses()));
     }
 
     private Optional<RaftStart> readRaftStart(String currentInvocation) {
@@ -406,7 +406,7 @@ public final class RollbackDetector implements AutoCloseable {
         boolean otherCluster = view.members()
                 .filter(list -> !list.clusterId().hex().equals(state.clusterId()))
                 .isPresent();
-        return otherCluster ? view : view.toBuilder().marks(marks()).build();
+        return otherCluster ? view : view.with(copy -> copy.marks(marks()));
     }
 
     /**

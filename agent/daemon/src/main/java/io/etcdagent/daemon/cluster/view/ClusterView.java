@@ -21,6 +21,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /**
@@ -103,8 +104,11 @@ public record ClusterView(
                 .missingInitialPeers(List.of());
     }
 
-    public ClusterViewBuilder toBuilder() {
-        return new RankingBuilder(this);
+    /** Returns a copy with the given changes. */
+    public ClusterView with(Consumer<ClusterViewBuilder> changes) {
+        ClusterViewBuilder copy = ClusterViewBuilder.builder(this);
+        changes.accept(copy);
+        return copy.build().ranked();
     }
 
     /**
@@ -319,16 +323,12 @@ public record ClusterView(
     }
 
     public ClusterView withOtherClusters(List<OtherCluster> others) {
-        return toBuilder().otherClusters(others).build();
+        return with(copy -> copy.otherClusters(others));
     }
 
     public ClusterView withFindings(List<Finding> additional) {
-        return additional.isEmpty()
-                ? this
-                : toBuilder()
-                        .findings(Stream.concat(findings.stream(), additional.stream())
-                                .toList())
-                        .build();
+        List<Finding> all = Stream.concat(findings.stream(), additional.stream()).toList();
+        return additional.isEmpty() ? this : with(copy -> copy.findings(all));
     }
 
     /** Returns the findings that point to the member. */
@@ -826,43 +826,19 @@ public record ClusterView(
     }
 
     /** Completes the findings, and puts them in the order of their {@link Rank}. */
+    private ClusterView ranked() {
+        ClusterViewBuilder copy = ClusterViewBuilder.builder(this);
+        ClusterView unranked = copy.findings(allFindings()).build();
+        Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
+        List<Finding> ranked = unranked.findings().stream().sorted(byRank.thenComparing(Finding::symptom)).toList();
+        return copy.findings(ranked).build();
+    }
+
     private static final class RankingBuilder extends ClusterViewBuilder {
-
-        RankingBuilder() {}
-
-        RankingBuilder(ClusterView view) {
-            super(
-                    view.members(),
-                    view.listAge(),
-                    view.listAgeAtStart(),
-                    view.quorumSeen(),
-                    view.localId(),
-                    view.originalId(),
-                    view.foreignAddresses(),
-                    view.observations(),
-                    view.alarms(),
-                    view.alarmsFailure(),
-                    view.observedAtNanos(),
-                    view.clusterMismatch(),
-                    view.dataLoss(),
-                    view.marks(),
-                    view.otherClusters(),
-                    view.findings(),
-                    view.absences(),
-                    view.missingInitialPeers(),
-                    view.bootstrapping());
-        }
 
         @Override
         public ClusterView build() {
-            ClusterView given = super.build();
-            ClusterViewBuilder copy = ClusterViewBuilder.builder(given);
-            ClusterView unranked = copy.findings(given.allFindings()).build();
-            Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
-            List<Finding> ranked = unranked.findings().stream()
-                    .sorted(byRank.thenComparing(Finding::symptom))
-                    .toList();
-            return copy.findings(ranked).build();
+            return super.build().ranked();
         }
     }
 }

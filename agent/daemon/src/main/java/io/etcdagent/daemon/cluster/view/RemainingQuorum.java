@@ -60,7 +60,7 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
 
     /** Returns a copy that counts a serving voter despite lost writes, which do not affect availability. */
     public RemainingQuorum ignoringDataLoss() {
-        return new RemainingQuorum(cluster.toBuilder().dataLoss(DataLoss.NONE).build(), voters, required);
+        return new RemainingQuorum(cluster.with(copy -> copy.dataLoss(DataLoss.NONE)), voters, required);
     }
 
     public Answer answer() {

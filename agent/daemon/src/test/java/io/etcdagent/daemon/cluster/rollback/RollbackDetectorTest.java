@@ -326,10 +326,8 @@ class RollbackDetectorTest {
     }
 
     private static ClusterView withClusterAndAge(ClusterView view, ClusterId cluster, Duration listAge) {
-        return view.toBuilder()
-                .members(view.members().map(list -> new MemberList(cluster, list.members())))
-                .listAge(listAge)
-                .build();
+        return view.with(copy -> copy.members(view.members().map(list -> new MemberList(cluster, list.members())))
+                .listAge(listAge));
     }
 
     private RollbackDetector open() {

@@ -245,9 +245,7 @@ public final class RepairPlannerTest {
             ClusterFixture fixture = ClusterFixture.withLeader(size, size).inCluster(size, REBUILT);
             IntStream.range(1, size).forEach(fixture::removed);
             ClusterView view = fixture.cluster();
-            return view.toBuilder()
-                    .members(view.members().map(list -> new MemberList(REBUILT, list.members())))
-                    .build();
+            return view.with(copy -> copy.members(view.members().map(list -> new MemberList(REBUILT, list.members()))));
         }
 
         Host host(Spelling spelling) {
@@ -595,13 +593,11 @@ public final class RepairPlannerTest {
                 new DataContents(data, Optional.empty(), Optional.empty()),
                 UNIT);
         // The join attributes this host's ports to the local etcd rather than to the listed member.
-        ClusterView joined = target.toBuilder()
-                .observations(target.observations().stream()
+        ClusterView joined = target.with(copy -> copy.observations(target.observations().stream()
                         .map(probe -> probe.member().id().equals(ClusterFixture.id(1))
                                 ? probe.withLiveness(Liveness.DEAD)
                                 : probe)
-                        .toList())
-                .build();
+                        .toList()));
         return JoinGates.check(
                 new JoinGates.JoinContext(
                         state, joined, Optional.empty(), host.record(), Optional.empty(), List.of(), host.data()),

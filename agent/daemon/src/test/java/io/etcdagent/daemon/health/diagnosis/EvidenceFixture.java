@@ -332,9 +332,7 @@ public final class EvidenceFixture {
         return new Evidence(
                 new NodeIdentity("host1", "1", "etcd.service", "systemd", spelling),
                 new HealthObservation(
-                        cluster.cluster().toBuilder()
-                                .marks(new Marks(marks, Map.of()))
-                                .build(),
+                        cluster.cluster().with(copy -> copy.marks(new Marks(marks, Map.of()))),
                         unit,
                         unitFailure,
                         NOW),
