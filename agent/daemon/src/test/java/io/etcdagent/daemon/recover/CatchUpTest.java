@@ -94,6 +94,6 @@ class CatchUpTest {
 
     private static MemberObservation withStatusFrom(MemberObservation target, MemberObservation responder) {
         Optional<MemberStatus> status = responder.status();
-        return new MemberObservation(target.member(), target.endpoint(), status, Optional.empty(), Optional.empty());
+        return Observations.observationOf(target.member(), target.endpoint(), status, Optional.empty(), Optional.empty());
     }
 }

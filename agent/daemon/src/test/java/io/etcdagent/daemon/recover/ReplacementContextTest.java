@@ -207,7 +207,7 @@ class ReplacementContextTest {
     }
 
     private static MemberObservation unreachable(Member member) {
-        return new MemberObservation(
+        return Observations.observationOf(
                 member, Optional.empty(), Optional.empty(), Optional.empty(), Optional.of("connection refused"));
     }
 

@@ -76,7 +76,7 @@ public final class ClusterFixture {
 
         private MemberObservation toObservation() {
             if (!member.isStarted()) {
-                return new MemberObservation(
+                return Observations.observationOf(
                         member, Optional.empty(), Optional.empty(), Optional.empty(), Optional.empty());
             }
             MemberStatus reported = status.revision(status.raftAppliedIndex()).build();

@@ -2,8 +2,11 @@ package io.etcdagent.daemon.testing;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import java.net.URI;
 import java.util.List;
 import java.util.Optional;
@@ -59,5 +62,11 @@ public final class Observations {
                 .localId(Optional.of(id(local)))
                 .observations(List.of(observations))
                 .build();
+    }
+
+    /** Creates an observation whose liveness is derived from the status alone. */
+    public static MemberObservation observationOf(Member member, Optional<URI> endpoint, Optional<MemberStatus> status, Optional<String> readFailure, Optional<String> statusFailure) {
+        Liveness liveness = status.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
+        return new MemberObservation(member, endpoint, status, readFailure, statusFailure, liveness, Optional.empty(), false);
     }
 }

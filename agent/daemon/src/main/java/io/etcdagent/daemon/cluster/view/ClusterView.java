@@ -182,24 +182,6 @@ public record ClusterView(
             Optional<TlsFailure> tlsFailure,
             boolean rejectsAgent) {
 
-        /** Creates an observation whose liveness is derived from the status alone. */
-        public MemberObservation(
-                Member member,
-                Optional<URI> endpoint,
-                Optional<MemberStatus> status,
-                Optional<String> readFailure,
-                Optional<String> statusFailure) {
-            this(
-                    member,
-                    endpoint,
-                    status,
-                    readFailure,
-                    statusFailure,
-                    status.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN,
-                    Optional.empty(),
-                    false);
-        }
-
         /** Returns whether the member has joined, responds and, if it is a voter, serves linearizable reads. */
         public boolean isHealthy() {
             return member.isStarted() && status.isPresent() && readFailure.isEmpty();
@@ -216,7 +198,7 @@ public record ClusterView(
         }
 
         public MemberObservation withStatus(MemberStatus newStatus) {
-            return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure);
+            return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure, liveness, tlsFailure, rejectsAgent);
         }
 
         public MemberObservation withReadFailure(String reason) {

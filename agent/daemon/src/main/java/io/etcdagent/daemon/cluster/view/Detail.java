@@ -68,10 +68,6 @@ public sealed interface Detail {
      */
     record Rejections(long number, Rejection reason, Optional<String> missingAddress) implements Detail {
 
-        public Rejections(long number, Rejection reason) {
-            this(number, reason, Optional.empty());
-        }
-
         String describe() {
             return missingAddress
                     .map(address -> "they come from " + address + ", which their certificate does not include")

@@ -49,12 +49,8 @@ public record Finding(
      */
     public record Source(Optional<Duration> age, boolean clientPort, Optional<String> host) {
 
-        public Source(Optional<Duration> age, boolean clientPort) {
-            this(age, clientPort, Optional.empty());
-        }
-
-        public static final Source LOCAL = new Source(Optional.empty(), false);
-        static final Source CLIENT = new Source(Optional.empty(), true);
+        public static final Source LOCAL = new Source(Optional.empty(), false, Optional.empty());
+        static final Source CLIENT = new Source(Optional.empty(), true, Optional.empty());
     }
 
     /**

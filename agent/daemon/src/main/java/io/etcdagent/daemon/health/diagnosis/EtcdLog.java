@@ -46,10 +46,6 @@ record EtcdLog(List<LogLine> current, List<LogLine> previous, StartFailure start
     private static final int MAX_LINE_LENGTH = 400;
     private static final int LEADING_CONTEXT = 100;
 
-    EtcdLog(List<LogLine> current, List<LogLine> previous) {
-        this(current, previous, StartFailure.NONE);
-    }
-
     /** Quotes systemd's reason for not having run etcd, or else the last output of the command that has failed. */
     Optional<String> quoteStartFailure() {
         Optional<LogLine> output = startFailure.error().equals(Optional.of(OsError.START_PRE))

@@ -48,7 +48,7 @@ public record EvidenceCollector(
 
     /** Like {@link #examine}, but reads neither the disk nor the log, and therefore does not block. */
     Recommendation recommendUnexamined(HealthObservation observation, Optional<LocalMember> member, Context context) {
-        EtcdLog noLog = new EtcdLog(List.of(), List.of());
+        EtcdLog noLog = new EtcdLog(List.of(), List.of(), StartFailure.NONE);
         return FailureMatcher.recommend(
                 new Evidence(
                         node,

@@ -201,7 +201,7 @@ public final class FindingExchange implements AutoCloseable {
                 case CRASHING, CRASHED -> new Detail.Exits(value, ServiceResult.parse(detail));
                 case REJECTS_CONNECTIONS ->
                     new Detail.Rejections(
-                            value, WireEnum.find(Rejection.values(), detail).orElse(Rejection.OTHER));
+                            value, WireEnum.find(Rejection.values(), detail).orElse(Rejection.OTHER), Optional.empty());
                 case FAILING_REQUESTS -> {
                     Matcher failure = REQUEST_FAILURE.matcher(detail);
                     yield failure.matches()

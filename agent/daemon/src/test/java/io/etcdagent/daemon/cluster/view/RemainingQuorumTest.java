@@ -55,7 +55,7 @@ class RemainingQuorumTest {
     @Test
     void answer_lostLinkReadFromEtcd_isIgnored() {
         Finding forged = Finding.of(Symptom.DISCONNECTED, id(2), List.of(id(3)), new Detail.ReportingEnds(2))
-                .from(new Finding.Source(Optional.of(Duration.ZERO), false));
+                .from(new Finding.Source(Optional.of(Duration.ZERO), false, Optional.empty()));
 
         assertAnswer(Answer.YES, ClusterFixture.of(3).finding(forged));
     }

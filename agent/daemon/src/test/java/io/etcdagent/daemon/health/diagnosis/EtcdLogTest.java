@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.settings.EtcdOutput;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.StartFailure;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -48,7 +49,7 @@ final class EtcdLogTest {
             })
     void tail_lineWithSetting_omitsValue(String line) {
         String printed =
-                new EtcdLog(EtcdLog.parse(List.of(line)), List.of()).tail().get(0);
+                new EtcdLog(EtcdLog.parse(List.of(line)), List.of(), StartFailure.NONE).tail().get(0);
 
         assertFalse(printed.contains("secret"), printed);
         assertTrue(printed.contains("_PASSWORD") || printed.contains("Running: "), printed);

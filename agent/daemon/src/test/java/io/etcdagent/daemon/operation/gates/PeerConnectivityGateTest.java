@@ -52,7 +52,7 @@ class PeerConnectivityGateTest {
                                 id(2),
                                 List.of(id(1), id(3)),
                                 new Detail.Port(2380, /* client= */ false))
-                        .from(new Finding.Source(Optional.of(Duration.ZERO), false)))));
+                        .from(new Finding.Source(Optional.of(Duration.ZERO), false, Optional.empty())))));
     }
 
     @Test
