@@ -2,7 +2,6 @@ package io.etcdagent.daemon.cluster.network;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
-import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Symptom;
@@ -307,11 +306,7 @@ public final class ConnectionProbe {
                 .filter(url -> target.peerPort() && !cluster.isLocal(target.member()))
                 .filter(url -> !UrlHost.of(url).matches("[0-9.]+|\\[.*]"))
                 .findFirst()
-                .map(url -> Finding.of(
-                        Symptom.HOST_NOT_FOUND,
-                        cluster.localId().orElse(MemberId.NONE),
-                        List.of(target.member().id()),
-                        new Detail.Port(UrlHost.port(url), /* client= */ false)));
+                .map(url -> finding(Symptom.HOST_NOT_FOUND, target, url, cluster));
     }
 
     /** Runs on a thread of the executor. */
@@ -382,12 +377,12 @@ public final class ConnectionProbe {
     }
 
     private static Optional<Finding> finding(Symptom symptom, Target target, ClusterView cluster) {
-        Finding finding = Finding.of(
-                symptom,
-                cluster.localId().orElse(MemberId.NONE),
-                List.of(target.member().id()),
-                new Detail.Port(UrlHost.port(url(target, cluster)), /* client= */ !target.peerPort()));
-        return Optional.of(finding);
+        return Optional.of(finding(symptom, target, url(target, cluster), cluster));
+    }
+
+    private static Finding finding(Symptom symptom, Target target, URI url, ClusterView cluster) {
+        MemberId local = cluster.localId().orElse(MemberId.NONE);
+        return Finding.ofConnection(symptom, local, target.member().id(), url, /* client= */ !target.peerPort());
     }
 
     private Result attempt(Target target, int padding, ClusterView cluster) {

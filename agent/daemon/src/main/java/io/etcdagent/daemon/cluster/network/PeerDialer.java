@@ -118,11 +118,7 @@ public final class PeerDialer {
             // handshake.
             EtcdHttp.ProbeResponse response = client().http().probe(url, "/raft/probing", padding, TIMEOUT);
             if (response.status() == 400 || response.status() == 404) {
-                return Optional.of(Finding.of(
-                        Symptom.NOT_A_PEER_PORT,
-                        local,
-                        List.of(peer),
-                        new Detail.Port(UrlHost.port(url), /* client= */ false)));
+                return Optional.of(Finding.ofConnection(Symptom.NOT_A_PEER_PORT, local, peer, url, /* client= */ false));
             }
             long roundTripMillis = response.roundTrip().toMillis();
             if (roundTripMillis > maxRoundTripMillis() && !peer.equals(local)) {
@@ -138,8 +134,7 @@ public final class PeerDialer {
                             new Detail.Seconds(skew.plusMillis(500).toSeconds())));
         } catch (EtcdHttp.ProbeException e) {
             return classify(e, url)
-                    .map(symptom -> Finding.of(
-                            symptom, local, List.of(peer), new Detail.Port(UrlHost.port(url), /* client= */ false)));
+                    .map(symptom -> Finding.ofConnection(symptom, local, peer, url, /* client= */ false));
         }
     }
 

@@ -788,23 +788,13 @@ public record ClusterView(
 
     /** Returns the findings, with those about client connections derived anew from the observations. */
     private List<Finding> allFindings() {
-        List<Finding> clientFailures = Finding.merge(observations.stream()
-                .flatMap(observation -> observation.tlsFailure().stream()
-                        .map(failure -> Finding.of(
-                                        Symptom.of(failure),
-                                        localId.orElse(MemberId.NONE),
-                                        List.of(observation.member().id()),
-                                        new Detail.Port(
-                                                observation
-                                                        .endpoint()
-                                                        .map(UrlHost::port)
-                                                        .orElse(0),
-                                                /* client= */ true))
-                                .from(Finding.Source.CLIENT))));
-        return Stream.concat(
-                        clientFailures.stream(),
-                        findings.stream().filter(finding -> !finding.source().clientPort()))
-                .toList();
+        MemberId local = localId.orElse(MemberId.NONE);
+        List<Finding> clientFailures = Finding.merge(observations.stream().flatMap(peer -> {
+            List<MemberId> peers = List.of(peer.member().id());
+            Detail port = new Detail.Port(peer.endpoint().map(UrlHost::port).orElse(0), /* client= */ true);
+            return peer.tlsFailure().stream().map(failure -> Finding.of(Symptom.of(failure), local, peers, port).from(Finding.Source.CLIENT));
+        }));
+        return Stream.concat(clientFailures.stream(), findings.stream().filter(finding -> !finding.source().clientPort())).toList();
     }
 
     /** Completes the findings, and puts them in the order of their {@link Rank}. */

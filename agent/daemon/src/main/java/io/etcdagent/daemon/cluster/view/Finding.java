@@ -3,6 +3,7 @@ package io.etcdagent.daemon.cluster.view;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.protocol.DiagnosisId;
@@ -84,6 +85,11 @@ public record Finding(
 
     public static Finding of(Symptom symptom, MemberId member) {
         return of(symptom, member, new Detail.None());
+    }
+
+    /** Returns a finding about a connection from the host of a member to the port of a URL. */
+    public static Finding ofConnection(Symptom symptom, MemberId from, MemberId to, URI url, boolean client) {
+        return of(symptom, from, List.of(to), new Detail.Port(UrlHost.port(url), client));
     }
 
     public Finding withAction(RepairAction newAction) {
