@@ -50,8 +50,7 @@ final class ClusterChecks {
     /** Warns of a cluster with two voters, unless a member is down or still joining, which is a problem instead. */
     static Optional<CheckView> voters(ClusterView view, Optional<LocalMember> settings, Spelling spelling) {
         List<Member> voters = view.servingVoters();
-        List<Member> others = view.members().stream()
-                .flatMap(list -> list.members().stream())
+        List<Member> others = view.allMembers().stream()
                 .filter(member -> !voters.contains(member))
                 .toList();
         if (voters.size() != 2

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.health;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -79,8 +78,7 @@ public final class WarningExchange {
                         .map(MemberId::hex)
                         .filter(byMember::containsKey)
                         .isPresent();
-        List<Member> others = view.observations().stream()
-                .map(MemberObservation::member)
+        List<Member> others = view.allMembers().stream()
                 .filter(member -> !view.isLocal(member) && view.isServing(member))
                 .sorted(Comparator.comparing(Member::hostName))
                 .toList();

@@ -140,8 +140,7 @@ public final class RecentEvents {
 
     /** Returns the highest term of a serving voter, or 0. A member that is cut off raises its term to no effect. */
     private static long leaderTerm(ClusterView view) {
-        return view.servingVoters().stream()
-                .flatMap(voter -> view.status(voter.id()).stream())
+        return view.servingStatuses()
                 .mapToLong(MemberStatus::raftTerm)
                 .max()
                 .orElse(0);

@@ -367,8 +367,7 @@ public final class ConnectionProbe {
     private static URI url(Target target, ClusterView cluster) {
         return target.peerPort()
                 ? target.member().peerUrls().get(0)
-                : cluster.observation(target.member().id())
-                        .flatMap(MemberObservation::endpoint)
+                : cluster.endpoint(target.member().id())
                         .orElseThrow();
     }
 

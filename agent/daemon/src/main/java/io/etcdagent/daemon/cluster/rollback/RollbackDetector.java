@@ -678,8 +678,7 @@ public final class RollbackDetector implements AutoCloseable {
      */
     private Optional<Loss> readPosition(Member member, ClusterView view) {
         try {
-            EtcdConnection connection = connections.get(view.observation(member.id())
-                    .flatMap(MemberObservation::endpoint)
+            EtcdConnection connection = connections.get(view.endpoint(member.id())
                     .orElseThrow());
             connection.linearizableRead(CALL_TIMEOUT);
             return Optional.of(connection.status(CALL_TIMEOUT))

@@ -520,22 +520,12 @@ public record ClusterView(
         return List.copyOf(clusters.values());
     }
 
-    /** Returns the members whose client port fails the TLS handshake, in member list order. */
-    public Map<Member, TlsFailure> clientTlsFailures() {
-        Map<Member, TlsFailure> failures = new LinkedHashMap<>();
-        for (MemberObservation observation : observations) {
-            observation.tlsFailure().ifPresent(failure -> failures.put(observation.member(), failure));
-        }
-        return failures;
-    }
-
     /**
      * Returns whether a majority of the voters fail the TLS handshake. They may still have a quorum over their
      * established connections.
      */
     public boolean isMajorityFailingTls() {
-        long failingVoters = clientTlsFailures().keySet().stream()
-                .filter(member -> !member.learner())
+        long failingVoters = observations.stream().filter(peer -> peer.tlsFailure().isPresent() && !peer.member().learner())
                 .count();
         return members.isPresent() && failingVoters >= members.get().quorum();
     }
@@ -609,10 +599,15 @@ public record ClusterView(
                 .toList();
     }
 
+    /** Returns the statuses of the {@link #servingVoters}. Any other member may have diverged, or raised its term to no effect. */
+    public Stream<MemberStatus> servingStatuses() {
+        return servingVoters().stream().flatMap(voter -> status(voter.id()).stream());
+    }
+
     /** Returns the endpoints at which the {@link #servingVoters} have responded. */
     public List<URI> servingEndpoints() {
         return servingVoters().stream()
-                .flatMap(voter -> observation(voter.id()).flatMap(MemberObservation::endpoint).stream())
+                .flatMap(voter -> endpoint(voter.id()).stream())
                 .toList();
     }
 
@@ -670,6 +665,11 @@ public record ClusterView(
     /** Returns the member's liveness, which is unknown if the member was not probed. */
     public Liveness liveness(Member member) {
         return observation(member.id()).map(MemberObservation::liveness).orElse(Liveness.UNKNOWN);
+    }
+
+    /** Returns the client URL at which the member was queried. */
+    public Optional<URI> endpoint(MemberId id) {
+        return observation(id).flatMap(MemberObservation::endpoint);
     }
 
     /** Returns the status received from the member's endpoint. */

@@ -110,8 +110,7 @@ public record ConfiguredMember(String name, List<URI> peerUrls, Optional<MemberI
         if (respondingMember == null || sharesPeerUrl(respondingMember)) {
             return Optional.empty();
         }
-        return cluster.members().stream()
-                .flatMap(memberList -> memberList.members().stream())
+        return cluster.allMembers().stream()
                 .filter(member -> member.name().equals(name))
                 .findFirst()
                 .filter(entry -> !entry.id().equals(respondingMember.id()));

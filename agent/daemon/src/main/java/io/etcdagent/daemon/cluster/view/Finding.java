@@ -221,8 +221,7 @@ public record Finding(
     /** Returns false while too few voters run, because the remaining ones then fail for that reason alone. */
     private boolean explainsAnyOutage(ClusterView view) {
         return !view.waitsForOthers()
-                && view.observations().stream()
-                        .map(MemberObservation::member)
+                && view.allMembers().stream()
                         .filter(other -> !view.isServing(other))
                         .anyMatch(other -> explainsOutageOf(other, view) || view.slowsLeader(this));
     }

@@ -109,8 +109,7 @@ final class PeerUrlPlanner extends Rows {
                     .toList();
         }
         List<URI> otherEndpoints = otherVoters().stream()
-                .flatMap(other -> target.observation(other.id()).stream())
-                .flatMap(other -> other.endpoint().stream())
+                .flatMap(other -> target.endpoint(other.id()).stream())
                 .toList();
         return List.of(
                 Operate.STOP,

@@ -24,7 +24,7 @@ final class ClusterEvidence {
     }
 
     static ConditionResult memberAbsent(Evidence evidence) {
-        return ConditionResult.metIfPresent(evidence.members().stream()
+        return ConditionResult.metIfPresent(evidence.cluster().allMembers().stream()
                 .flatMap(member -> ClusterSentences.describeAbsence(evidence.cluster(), member).stream())
                 .reduce((first, second) -> first + " " + second));
     }

@@ -334,8 +334,7 @@ record DiskEvidence(
         if (cluster.servingVoters().isEmpty() || walEndsAtLoggedIndex(evidence).isMet()) {
             return Optional.empty();
         }
-        long maxTerm = cluster.observations().stream()
-                .flatMap(observation -> observation.status().stream())
+        long maxTerm = cluster.statuses()
                 .mapToLong(MemberStatus::raftTerm)
                 .max()
                 .orElse(0);
@@ -362,7 +361,7 @@ record DiskEvidence(
     private static Optional<String> compareWithPeers(Evidence evidence, long localCommit) {
         return evidence.cluster().observations().stream()
                 .filter(peer ->
-                        !evidence.isLocal(peer.member()) && peer.status().isPresent())
+                        !evidence.isLocal(peer.member().id()) && peer.status().isPresent())
                 .max(Comparator.comparingLong(DiskEvidence::commitIndex))
                 .map(peer -> peer.member().label() + " has commit index " + toUnsignedString(commitIndex(peer))
                         + (Long.compareUnsigned(commitIndex(peer), localCommit) < 0

@@ -129,10 +129,6 @@ record Evidence(
         return observation.cluster();
     }
 
-    List<Member> members() {
-        return cluster().allMembers();
-    }
-
     HostIdentity identity() {
         Optional<ConfiguredMember> configured =
                 localConfig.map(config -> ConfiguredMember.of(config, Optional.empty()));
@@ -148,16 +144,12 @@ record Evidence(
     }
 
     private Optional<Member> findMemberAtLocalPeerUrl() {
-        return members().stream().filter(this::hasLocalPeerUrl).findFirst();
+        return cluster().allMembers().stream().filter(this::hasLocalPeerUrl).findFirst();
     }
 
     boolean hasLocalPeerUrl(Member member) {
         List<URI> localUrls = localConfig.map(LocalMember::peerUrls).orElse(List.of());
         return member.peerUrls().stream().anyMatch(localUrls::contains);
-    }
-
-    boolean isLocal(Member member) {
-        return isLocal(member.id());
     }
 
     boolean isLocal(MemberId id) {
@@ -202,7 +194,7 @@ record Evidence(
     private String describeInitialClusterDifference() {
         List<URI> configured = initialClusterUrls();
         List<URI> listed =
-                members().stream().flatMap(member -> member.peerUrls().stream()).toList();
+                cluster().allMembers().stream().flatMap(member -> member.peerUrls().stream()).toList();
         return configured.isEmpty() || listed.isEmpty()
                 ? ""
                 : describeSurplus("the setting", configured, listed) + describeSurplus("the list", listed, configured);
@@ -264,7 +256,7 @@ record Evidence(
 
     /** Met if {@code describer} returns a sentence for at least one member. */
     private ConditionResult anyMember(Function<Member, Optional<String>> describer, String noMatchMessage) {
-        String descriptions = members().stream()
+        String descriptions = cluster().allMembers().stream()
                 .flatMap(member -> describer.apply(member).stream())
                 .collect(Collectors.joining(". "));
         if (cluster().members().isEmpty()) {

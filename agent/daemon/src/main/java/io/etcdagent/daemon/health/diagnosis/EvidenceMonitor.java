@@ -3,7 +3,6 @@ package io.etcdagent.daemon.health.diagnosis;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Liveness;
@@ -125,8 +124,7 @@ public final class EvidenceMonitor implements AutoCloseable {
     private void updateWarning(Check check) {
         ClusterView view = check.observation().cluster();
         long now = time.nanos();
-        List<Member> absent = view.observations().stream()
-                .map(MemberObservation::member)
+        List<Member> absent = view.allMembers().stream()
                 .filter(member -> view.liveness(member) != Liveness.ALIVE)
                 .toList();
         List<Object> current = List.of(check.unit().invocationId(), absent, view.servingVoters());

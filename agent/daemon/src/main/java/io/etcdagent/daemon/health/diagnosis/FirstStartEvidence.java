@@ -35,14 +35,14 @@ final class FirstStartEvidence {
      */
     static Optional<Member> findOwnEntry(Evidence evidence) {
         ClusterView cluster = evidence.cluster();
-        if (evidence.members().stream().noneMatch(Member::hasNeverJoined)
+        if (cluster.allMembers().stream().noneMatch(Member::hasNeverJoined)
                 || cluster.quorum() != Quorum.SERVING
                 || cluster.isListUnconfirmed()
                 || !hasNoHistory(evidence)) {
             return Optional.empty();
         }
         String name = evidence.localConfig().orElseThrow().settings().name().value();
-        List<Member> candidates = evidence.members().stream()
+        List<Member> candidates = cluster.allMembers().stream()
                 .filter(member -> cluster.isLocal(member)
                         || (!cluster.isServing(member)
                                 && (evidence.hasLocalPeerUrl(member)

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.health.report;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
@@ -299,8 +298,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
      */
     private static boolean supports(Concern warning, Concern cause, ClusterView view) {
         if (warning.has(Symptom.UNLISTED)) {
-            return view.observations().stream()
-                    .map(MemberObservation::member)
+            return view.allMembers().stream()
                     .anyMatch(member -> cause.isAbout(member) && !member.isStarted());
         }
         boolean rejects = warning.has(Symptom.REJECTS_CONNECTIONS);

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.health.report;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Liveness;
@@ -107,8 +106,7 @@ final class IncidentDetector {
         HealthObservation before = previous == null ? observation : previous;
         previous = observation;
         ClusterView view = observation.cluster();
-        List<Member> members = view.observations().stream()
-                .map(MemberObservation::member)
+        List<Member> members = view.allMembers().stream()
                 .filter(member -> member.isStarted() && !member.hasNeverJoined())
                 .toList();
         List<String> names = members.stream().map(Member::name).toList();
@@ -249,8 +247,7 @@ final class IncidentDetector {
     /** Notes a new term. Only serving voters count, because a member that is cut off raises its term to no effect. */
     private void trackLeader(HealthObservation observation) {
         ClusterView view = observation.cluster();
-        MemberStatus status = view.servingVoters().stream()
-                .flatMap(voter -> view.status(voter.id()).stream())
+        MemberStatus status = view.servingStatuses()
                 .max(Comparator.comparingLong(MemberStatus::raftTerm))
                 .orElse(null);
         Member leader = status == null ? null : view.find(status.leader()).orElse(null);

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.health.report;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Rank.Harm;
@@ -101,8 +100,7 @@ public final class PlannedWork {
 
     /** Returns the member that a recovery or a join has added. At first, the record has another ID. */
     private static Stream<MemberId> findNewMembers(Disruption record, ClusterView view) {
-        return view.observations().stream()
-                .map(MemberObservation::member)
+        return view.allMembers().stream()
                 .filter(member -> record.kind().createsNewMember()
                         && (!member.isStarted() || member.name().equals(record.memberName())))
                 .map(Member::id);
