@@ -5,6 +5,7 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import java.time.Instant;
 import java.util.Optional;
+import java.util.function.Predicate;
 
 /**
  * The result of one check of the cluster and the local unit.
@@ -39,8 +40,7 @@ public record HealthObservation(
      * exists (systemd.service(5)), so a recent attempt counts until etcd answers, which it does only once it is ready.
      */
     public boolean isInRestartLoop() {
-        return unit.filter(state -> state.isAutoRestarting() || (state.restarts() > 0 && isAttemptUnsuccessful(state)))
-                .isPresent();
+        return unitMatches(state -> state.isAutoRestarting() || (state.restarts() > 0 && isAttemptUnsuccessful(state)));
     }
 
     private boolean isAttemptUnsuccessful(UnitState state) {
@@ -64,6 +64,16 @@ public record HealthObservation(
     /** Returns whether the unit has a process that is more than an attempt of a restart loop. */
     public boolean isEtcdRunning() {
         return unit.filter(state -> state.mainPid() != 0).isPresent() && !isInRestartLoop();
+    }
+
+    /** Returns whether the unit's state is known, and meets the condition. */
+    public boolean unitMatches(Predicate<UnitState> condition) {
+        return unit.filter(condition).isPresent();
+    }
+
+    /** Describes the state of the unit with its restarts, in a sentence without a final period. */
+    public String describeUnit(String name) {
+        return unit.map(state -> state.describe(name) + state.describeRestarts(isInRestartLoop()).map("; "::concat).orElse("")).orElseGet(() -> "Cannot read the state of " + name + ": " + unitFailureMessage());
     }
 
     /** Returns why the unit's state could not be read. */

@@ -258,10 +258,7 @@ final class Assessor {
         // In a restart loop, the log may be that of an invocation that has not exited yet.
         boolean mayBeRemoved = evidence.cluster().members().isEmpty()
                 && evidence.observation().isInRestartLoop()
-                && evidence.observation()
-                        .unit()
-                        .filter(unit -> unit.result() == ServiceResult.SUCCESS)
-                        .isPresent();
+                && evidence.observation().unitMatches(unit -> unit.result() == ServiceResult.SUCCESS);
         Data withoutFinding = mayBeRemoved ? Data.SUSPECT : Data.USABLE;
         return matches.stream()
                 .flatMap(match -> dataShownBy(match).stream())

@@ -52,17 +52,11 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
         /** While etcd stays stopped, its disk is left alone, because the operator may be working on it. */
         private boolean wasStartedInMaintenance() {
             return intent == Intent.KEEP_STOPPED
-                    && observation
-                            .unit()
-                            .filter(unit -> unit.activeState() != UnitState.ActiveState.INACTIVE)
-                            .isPresent();
+                    && observation.unitMatches(unit -> unit.activeState() != UnitState.ActiveState.INACTIVE);
         }
 
         private boolean isRunning() {
-            return observation
-                    .unit()
-                    .filter(unit -> !unit.isDown() && !observation.isInRestartLoop())
-                    .isPresent();
+            return observation.unitMatches(unit -> !unit.isDown() && !observation.isInRestartLoop());
         }
     }
 

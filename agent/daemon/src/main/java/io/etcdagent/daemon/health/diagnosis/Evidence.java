@@ -471,14 +471,7 @@ record Evidence(
 
     /** Describes the state of the unit in a sentence. */
     String describeUnit() {
-        UnitState state = observation.unit().orElse(null);
-        if (state == null) {
-            return "Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage() + ".";
-        }
-        String restarts = state.describeRestarts(observation.isInRestartLoop())
-                .map(description -> "; " + description)
-                .orElse("");
-        return state.describe(node.unitName()) + restarts + ".";
+        return observation.describeUnit(node.unitName()) + ".";
     }
 
     private ConditionResult evaluateUnit(Predicate<UnitState> predicate) {

@@ -836,7 +836,7 @@ final class FailureCatalog {
     /** Returns what has to be done before a copy can join as a new member. */
     private static List<Step> separateFromOriginal(Evidence evidence) {
         List<Step> steps = new ArrayList<>();
-        if (evidence.observation().unit().filter(unit -> !unit.isDown()).isPresent()) {
+        if (evidence.observation().unitMatches(unit -> !unit.isDown())) {
             steps.add(Step.here("To stop the copy", Control.STOP));
         }
         HostIdentity identity = evidence.identity();

@@ -61,10 +61,7 @@ final class FirstStartEvidence {
      */
     private static boolean hasTriedToBootstrap(Evidence evidence) {
         boolean started = evidence.disk().filter(DiskEvidence::databaseExists).isPresent()
-                || evidence.observation()
-                        .unit()
-                        .filter(unit -> unit.exitStatus() != 0)
-                        .isPresent();
+                || evidence.observation().unitMatches(unit -> unit.exitStatus() != 0);
         boolean joining = evidence.cluster().missingInitialPeers().isEmpty() && isSetToJoin(evidence);
         return evidence.cluster().members().isEmpty() && started && !joining;
     }

@@ -332,7 +332,7 @@ final class ProbeConcerns {
     }
 
     private boolean isDownWithItsUnit(Member member) {
-        return observation.unit().filter(UnitState::isDown).isPresent()
+        return observation.unitMatches(UnitState::isDown)
                 && view.status(member.id()).isEmpty()
                 && !view.rolledBackMembers().containsKey(member.id());
     }
@@ -341,18 +341,15 @@ final class ProbeConcerns {
         boolean serving = view.localMember().filter(view::isServing).isPresent();
         Harm harm = serving ? Harm.IMPAIRMENT : Harm.OUTAGE;
         UnitState unit = observation.unit().orElse(null);
+        String state = observation.describeUnit(node.unitName());
         if (unit == null) {
-            String message = "Cannot read the state of " + node.unitName() + ": " + observation.unitFailureMessage();
-            return Optional.of(Concern.of(DiagnosisId.UNIT_STATE, harm, message).local());
+            return Optional.of(Concern.of(DiagnosisId.UNIT_STATE, harm, state).local());
         }
         boolean removed = view.localId().map(view::confirmsAbsenceOf).orElse(false);
         if (unit.isActive() || ((removed || view.originalId().isPresent()) && unit.isDown())) {
             return Optional.empty();
         }
-        String message = unit.describe(node.unitName())
-                + unit.describeRestarts(observation.isInRestartLoop())
-                        .map("; "::concat)
-                        .orElse("") + ".";
+        String message = state + ".";
         List<Step> steps = List.of();
         if (serving && unit.isAwaitingFork()) {
             message = "etcd serves, but systemd waits for it to fork, and will stop it when the start times out. "
