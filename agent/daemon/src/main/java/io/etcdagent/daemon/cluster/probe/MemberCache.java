@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
 /**
  * Persists the last known member list and the local member ID. This lets the agent find the other members when it
  * starts while the local member is down, and detect that etcd was started with another cluster's data. Once a list is
- * cached, only {@link #switchTo} and {@link #reset} can change the cluster.
+ * cached, only {@link #reset} can change the cluster.
  *
  * <p>Not thread-safe.
  */
@@ -209,26 +209,17 @@ public final class MemberCache {
         }
     }
 
-    /** Switches to the cluster of the given list. The previous cluster's file is moved aside. */
-    void switchTo(MemberList newList) {
-        if (list != null && !list.clusterId().equals(newList.clusterId())) {
+    /** Replaces the cluster and the local member ID, or clears the cache. A previous cluster's file is moved aside. */
+    void reset(Optional<PersistedMembers> members) {
+        Optional<MemberList> newList = members.map(PersistedMembers::toMemberList);
+        if (list != null && !clusterId().equals(newList.map(MemberList::clusterId))) {
             file.moveAside("cluster-" + list.clusterId().hex());
             list = null;
         }
-        updateList(newList);
-    }
-
-    /** Like {@link #switchTo}, but also replaces the local member ID. An empty argument clears the cache. */
-    void reset(Optional<PersistedMembers> members) {
         claimedId = members.map(PersistedMembers::localId).map(MemberId::parse).orElse(null);
         copy = false;
-        if (members.isPresent()) {
-            switchTo(members.get().toMemberList());
-            write();
-        } else if (list != null) {
-            file.moveAside("cluster-" + list.clusterId().hex());
-            list = null;
-        }
+        newList.ifPresent(this::updateList);
+        write();
     }
 
     /** Caches the local member ID, which changes when the member is replaced. */

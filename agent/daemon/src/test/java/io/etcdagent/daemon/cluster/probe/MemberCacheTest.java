@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.probe.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -79,13 +80,13 @@ class MemberCacheTest {
     }
 
     @Test
-    void switchTo_differentCluster_replacesListAndKeepsOldFile() {
+    void reset_differentCluster_replacesListAndKeepsOldFile() {
         MemberCache cache = open(NOON);
         cache.updateLocalId(new MemberId(7));
         cache.updateList(LIST);
         MemberList rebuilt = new MemberList(new ClusterId(1), LIST.members());
 
-        cache.switchTo(rebuilt);
+        cache.reset(Optional.of(PersistedMembers.of(rebuilt, cache.localId(), Instant.EPOCH)));
 
         assertEquals(Optional.of(rebuilt), open(NOON).list());
         assertTrue(Files.exists(directory.resolve("members.json.cluster-cdf8181182ce1a5f-1")));
