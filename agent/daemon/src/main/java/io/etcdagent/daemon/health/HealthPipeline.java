@@ -5,14 +5,12 @@ import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.history.RecentEvents;
-import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
 import io.etcdagent.daemon.cluster.network.ConnectionProbe;
 import io.etcdagent.daemon.cluster.network.LinkProbe;
 import io.etcdagent.daemon.cluster.network.OwnAddresses;
 import io.etcdagent.daemon.cluster.network.PeerDialer;
 import io.etcdagent.daemon.cluster.network.TrafficProbe;
-import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -22,7 +20,6 @@ import io.etcdagent.daemon.health.report.Concerns;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
-import io.etcdagent.daemon.restart.guard.Guard;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -32,17 +29,14 @@ import java.util.stream.Stream;
  * keeps their result. The screen, the API, the metrics and the gates all read that one record.
  */
 public record HealthPipeline(
-        ClusterAccess cluster,
-        RollbackDetector rollbacks,
-        OtherClusterDetector otherClusters,
+        ClusterServices cluster,
         ConnectionProbe connections,
         OwnAddresses addresses,
         LinkProbe links,
         TrafficProbe traffic,
         RecentEvents events,
         HealthMonitors monitors,
-        PreflightMonitor preflight,
-        Guard guard,
+
         HealthReports reports)
         implements HealthMonitor.Check {
 
@@ -50,9 +44,7 @@ public record HealthPipeline(
             HostContext host, ClusterServices cluster, HealthMonitors monitors, HealthReports reports) {
         PeerDialer dialer = new PeerDialer(host.settings()::current, host.network(), host.time());
         return new HealthPipeline(
-                cluster.access(),
-                cluster.rollbacks(),
-                cluster.otherClusters(),
+                cluster,
                 new ConnectionProbe(
                         host.connections(),
                         host.tls(),
@@ -60,13 +52,12 @@ public record HealthPipeline(
                         host.network().tcp(),
                         host.probeExecutor(),
                         host.time()),
-                new OwnAddresses(host.settings()::current, host.connections(), dialer, host.network(), host.time()),
+                new OwnAddresses(host, dialer),
                 new LinkProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
                 new TrafficProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
                 new RecentEvents(host.unit()),
                 monitors,
-                reports.localChecks().preflight(),
-                reports.localChecks().guard(),
+
                 reports);
     }
 
@@ -75,12 +66,14 @@ public record HealthPipeline(
         Optional<UnitState> unit = probed.unit();
         ClusterView view = probed.cluster();
         Intent intent = reports.operations().intent();
+        RollbackDetector rollbacks = cluster.rollbacks();
+        LocalChecks checks = reports.localChecks();
 
         // Has a member or the cluster lost writes, and is this still the cluster that clients use?
         if (onDemand) {
             view = rollbacks.recheck(unit.isPresent() ? rollbacks.recheckStartup(view, unit.get()) : view);
         }
-        view = otherClusters.annotate(rollbacks.withMarks(view));
+        view = cluster.otherClusters().annotate(rollbacks.withMarks(view));
         switchToRestoredCluster(view);
 
         // What is wrong with the members? Each source may use the findings of the earlier ones.
@@ -95,8 +88,8 @@ public record HealthPipeline(
         view = monitors.evidence().apply(probed.withCluster(view), intent, onDemand);
         view = monitors.findings().publish(view, monitors.diagnoses().findCurrent(probed.withCluster(view), intent));
 
-        preflight.onHealthCheck(view, unit);
-        HealthObservation result = probed.withCluster(guard.track(view, disruption()));
+        checks.preflight().onHealthCheck(view, unit);
+        HealthObservation result = probed.withCluster(checks.guard().track(view, disruption()));
         monitors.diagnoses().onHealthCheck(result, intent);
 
         // What is wrong, the worst first?
@@ -107,12 +100,12 @@ public record HealthPipeline(
     }
 
     private CachedDisruption.State disruption() {
-        return cluster.sharedState().disruption().state();
+        return cluster.access().sharedState().disruption().state();
     }
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
     private void switchToRestoredCluster(ClusterView view) {
-        rollbacks.acceptedSuccessor(view).ifPresent(list -> cluster.requestSwitch(list, view.localId()));
+        cluster.rollbacks().acceptedSuccessor(view).ifPresent(list -> cluster.access().requestSwitch(list, view.localId()));
     }
 
     /**
@@ -120,6 +113,7 @@ public record HealthPipeline(
      * data for which the peers may reject etcd. An alarm explains failing requests.
      */
     private List<Finding> hostFindings(ClusterView view) {
+        PreflightMonitor preflight = reports.localChecks().preflight();
         boolean explained = view.findings().stream().anyMatch(Finding::isOutboundFailure)
                 || view.bootstrapping()
                 || preflight.latestReport().has(PreflightFinding.Kind.WRONG_DATA);

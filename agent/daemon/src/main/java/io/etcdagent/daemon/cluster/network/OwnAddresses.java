@@ -1,27 +1,24 @@
 package io.etcdagent.daemon.cluster.network;
 
+import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Symptom;
-import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
-import io.etcdagent.daemon.etcd.net.Network;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.daemon.host.time.Time;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -35,40 +32,24 @@ public final class OwnAddresses {
 
     private static final Duration MAX_AGE = Duration.ofSeconds(30);
 
-    private final Supplier<Optional<LocalMember>> settings;
-    private final EtcdConnections connections;
+    private final HostContext host;
     private final PeerDialer dialer;
-    private final Network network;
-    private final Time time;
 
     private List<Object> circumstances = List.of();
     private List<Finding> findings = List.of();
     private Deadline expiry;
 
-    /**
-     * Creates the check.
-     *
-     * @param settings returns the settings of the running etcd without blocking, or empty if they are unavailable
-     */
-    public OwnAddresses(
-            Supplier<Optional<LocalMember>> settings,
-            EtcdConnections connections,
-            PeerDialer dialer,
-            Network network,
-            Time time) {
-        this.settings = settings;
-        this.connections = connections;
+    public OwnAddresses(HostContext host, PeerDialer dialer) {
+        this.host = host;
         this.dialer = dialer;
-        this.network = network;
-        this.time = time;
-        this.expiry = time.after(Duration.ZERO);
+        this.expiry = host.time().after(Duration.ZERO);
     }
 
     /** Returns the view with the findings. It must already have those of the other agents. */
     public ClusterView apply(HealthObservation observation) {
         ClusterView view = observation.cluster();
         Member local = view.localMember().orElse(null);
-        EtcdSettings config = settings.get()
+        EtcdSettings config = host.settings().current()
                 .map(LocalMember::settings)
                 .filter(EtcdSettings::isCertain)
                 .orElse(null);
@@ -84,7 +65,7 @@ public final class OwnAddresses {
                 List.of(local, running.mainPid(), view.isServing(local), view.quorum(), isRefusingOthers(local, view));
         if (!current.equals(circumstances) || expiry.isExpired()) {
             circumstances = current;
-            expiry = time.after(MAX_AGE);
+            expiry = host.time().after(MAX_AGE);
             findings = Stream.concat(
                             checkClientUrls(local, config, view).stream(), checkPeerUrls(local, config, view).stream())
                     .toList();
@@ -129,10 +110,10 @@ public final class OwnAddresses {
 
     private boolean fails(URI url, Member local, ClusterView view) {
         try {
-            return !connections.get(url).status(PeerDialer.TIMEOUT).memberId().equals(local.id());
+            return !host.connections().get(url).status(PeerDialer.TIMEOUT).memberId().equals(local.id());
         } catch (EtcdException e) {
             return e.kind() != EtcdException.Kind.PERMISSION_DENIED
-                    && (network.isSameForAllHosts(url) || isRefusingOthers(local, view));
+                    && (host.network().isSameForAllHosts(url) || isRefusingOthers(local, view));
         }
     }
 
