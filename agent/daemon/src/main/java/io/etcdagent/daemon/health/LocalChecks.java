@@ -34,9 +34,9 @@ public record LocalChecks(
     /** Gives a warning about space its defragmentation, if that is known to be the remedy. */
     static CheckView withSpaceSteps(CheckView check, SpacePlanner space, Spelling spelling) {
         List<Step> steps = List.of();
-        if (check.id().equals(Check.QUOTA_USAGE.id())) {
+        if (check.id().equals(Check.QUOTA_USAGE.wireName())) {
             steps = space.planFromFreePages();
-        } else if (check.id().equals(Check.FRAGMENTATION.id())) {
+        } else if (check.id().equals(Check.FRAGMENTATION.wireName())) {
             steps = space.releaseFreePages();
         }
         return check.next().isEmpty() || steps.isEmpty() ? check : check.with(check.message(), spelling.spell(steps));

@@ -53,7 +53,7 @@ final class HealthReportingIT {
     void healthyCluster_isReportedInHealthDiagnosisAndMetrics(TestAgents agents) throws Exception {
         TestAgent agent = agents.get(0);
         List<String> expectedChecks = new ArrayList<>();
-        Arrays.stream(Check.values()).map(Check::id).forEach(expectedChecks::add);
+        Arrays.stream(Check.values()).map(Check::wireName).forEach(expectedChecks::add);
         expectedChecks.addAll(List.of(PreflightReport.CHECK_ID, PendingRestart.CHECK_ID));
         expectedChecks.add(Guard.CHECK_ID);
         assertEquals(

@@ -267,7 +267,7 @@ final class ClearAlarmIT {
                     () -> coordinator.client().health().checks(),
                     checks -> checks.stream()
                             .anyMatch(check ->
-                                    check.id().equals(Check.QUOTA_USAGE.id()) && check.state() != CheckState.OK));
+                                    check.id().equals(Check.QUOTA_USAGE.wireName()) && check.state() != CheckState.OK));
             assertDryRunChangesNothing(coordinator);
 
             List<OperationEvent> events = coordinator.follow(coordinator.submit(request(false)));

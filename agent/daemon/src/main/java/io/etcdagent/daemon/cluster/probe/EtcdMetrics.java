@@ -151,21 +151,13 @@ public record EtcdMetrics(
                         optional(samples, "etcd_server_quota_backend_bytes").orElse(0)),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
-                        || sum(samples, "grpc_server_started_total") > snapshotsEnded(samples),
+                        || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total", "\"Snapshot\""),
                 new Load(
                         sum(samples, "etcd_server_slow_apply_total"),
                         sum(samples, "process_cpu_seconds_total"),
                         sum(samples, "go_memstats_sys_bytes") - sum(samples, "go_memstats_heap_released_bytes"),
                         inactivePeers(samples, isServing),
                         failedRequests(samples)));
-    }
-
-    private static double snapshotsEnded(Map<String, Double> samples) {
-        return samples.entrySet().stream()
-                .filter(sample -> sample.getKey().startsWith("grpc_server_handled_total")
-                        && sample.getKey().contains("\"Snapshot\""))
-                .mapToDouble(Map.Entry::getValue)
-                .sum();
     }
 
     private static Map<RequestFailure, Double> failedRequests(Map<String, Double> samples) {
@@ -196,10 +188,11 @@ public record EtcdMetrics(
     }
 
     private static double sum(Map<String, Double> samples, String name) {
-        return samples.entrySet().stream()
-                .filter(sample -> sample.getKey().startsWith(name))
-                .mapToDouble(Map.Entry::getValue)
-                .sum();
+        return sum(samples, name, "");
+    }
+
+    private static double sum(Map<String, Double> samples, String name, String label) {
+        return samples.entrySet().stream().filter(sample -> sample.getKey().startsWith(name) && sample.getKey().contains(label)).mapToDouble(Map.Entry::getValue).sum();
     }
 
     private static Histogram histogram(Map<String, Double> samples, String name) throws IOException {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.health.resources;
 
 import io.etcdagent.daemon.etcd.model.Quota;
+import io.etcdagent.protocol.WireEnum;
 import java.util.Collections;
 import java.util.EnumMap;
 import java.util.Locale;
@@ -14,7 +15,7 @@ import java.util.regex.Pattern;
  * The detailed health checks, in display order. The default thresholds are based on etcd's documentation, source code
  * and alerting rules.
  */
-public enum Check {
+public enum Check implements WireEnum {
     DISK_FREE(
             Unit.PERCENT,
             "10%",
@@ -78,11 +79,6 @@ public enum Check {
             thresholdSource.apply(check).ifPresent(value -> thresholds.put(check, value));
         }
         return Collections.unmodifiableMap(thresholds);
-    }
-
-    /** Returns the stable, machine-readable name. */
-    public String id() {
-        return name().toLowerCase(Locale.ROOT).replace('_', '-');
     }
 
     /** Returns {@code percent} or {@code seconds}. */

@@ -358,7 +358,7 @@ public final class NodeMonitor implements AutoCloseable {
                 .map(id -> Stream.concat(
                                 vitals().findings(id).stream(),
                                 criticalChecks.stream()
-                                        .filter(check -> check.id().equals(Check.OPEN_FILES.id()))
+                                        .filter(check -> check.id().equals(Check.OPEN_FILES.wireName()))
                                         .map(check -> Finding.of(Symptom.OPEN_FILES, id)))
                         .toList())
                 .orElse(List.of());

@@ -142,7 +142,7 @@ public record Thresholds(
 
     private CheckView view(Check check, CheckState state, String message, @Nullable Double value, Step... remedy) {
         return new CheckView(
-                check.id(),
+                check.wireName(),
                 state,
                 message,
                 value,
@@ -342,7 +342,7 @@ public record Thresholds(
     }
 
     private CheckView openFiles() throws NoResultException {
-        ProcessStats etcd = process();
+        ProcessStats etcd = requireMeasurement().process().orElseThrow(() -> new NoResultException("the last measurement found no etcd process of the agent's user"));
         long maxFiles = Math.max(1, etcd.maxOpenFiles() - RESERVED_FILE_DESCRIPTORS);
         double usedPercent = 100.0 * etcd.openFiles() / maxFiles;
         return evaluate(
@@ -390,23 +390,12 @@ public record Thresholds(
         return new NoResultException("the first measurement has not completed yet");
     }
 
-    private ProcessStats process() throws NoResultException {
-        return requireMeasurement()
-                .process()
-                .orElseThrow(
-                        () -> new NoResultException("the last measurement found no etcd process of the agent's user"));
-    }
-
     private static double seconds(Duration duration) {
         return duration.toMillis() / 1e3;
     }
 
+    /** Formats a percentage with at most one decimal. */
     private static String formatPercent(double percent) {
-        return formatNumber(percent) + "%";
-    }
-
-    /** Formats a number with at most one decimal. */
-    private static String formatNumber(double value) {
-        return String.format(Locale.ROOT, "%.1f", value).replaceFirst("\\.0$", "");
+        return String.format(Locale.ROOT, "%.1f", percent).replaceFirst("\\.0$", "") + "%";
     }
 }

@@ -129,7 +129,7 @@ final class NodeFixture {
 
     CheckView view(Check check) {
         return checks().stream()
-                .filter(view -> view.id().equals(check.id()))
+                .filter(view -> view.id().equals(check.wireName()))
                 .findFirst()
                 .orElseThrow();
     }
