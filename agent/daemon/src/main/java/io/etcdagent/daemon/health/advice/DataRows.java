@@ -102,7 +102,7 @@ final class DataRows extends Rows {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, accept).or(keepLocalWrites());
         }
         List<Member> down =
-                otherVoters().stream().filter(voter -> !target.isServing(voter)).toList();
+                otherVoters(voter -> !target.isServing(voter));
         return down.isEmpty()
                 ? Plan.of(RepairAction.ACCEPT_ROLLBACK, accept)
                 : askHosts("To see whether the missing writes still exist", down)

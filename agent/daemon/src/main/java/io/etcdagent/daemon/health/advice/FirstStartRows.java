@@ -50,9 +50,7 @@ final class FirstStartRows extends Rows {
         if (hasRemedy(Urgency.BEFORE_RETRY)) {
             return Plan.of(RepairAction.FIX_MANUALLY);
         }
-        List<Member> silent = otherVoters().stream()
-                .filter(voter -> target.liveness(voter) == Liveness.UNKNOWN)
-                .toList();
+        List<Member> silent = otherVoters(voter -> target.liveness(voter) == Liveness.UNKNOWN);
         Step check = silent.isEmpty()
                 ? Step.here("Check that the peers run, and their URLs, ports and certificates", Control.SETTINGS)
                 : Step.manual("Start etcd on " + Place.joinNames(hosts(silent)) + ", and allow " + describePorts()

@@ -147,9 +147,7 @@ final class HostRows extends Rows {
      * also restores the high-water mark, so without a quorum only the operator can know of it.
      */
     private Plan startUnlessRestored(Step start) {
-        List<Member> stopped = otherVoters().stream()
-                .filter(voter -> target.liveness(voter) != Liveness.ALIVE)
-                .toList();
+        List<Member> stopped = otherVoters(voter -> target.liveness(voter) != Liveness.ALIVE);
         // An agent that has seen a quorum since its own start runs on a host that was not restored since.
         if (stopped.isEmpty() || !target.couldElectLeaderWithoutWrites() || target.quorumSeen()) {
             return Plan.of(RepairAction.START, start);

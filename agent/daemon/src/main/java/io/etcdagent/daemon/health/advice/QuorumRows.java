@@ -61,9 +61,7 @@ final class QuorumRows extends Rows {
                             .withPurpose("If " + other.describe() + " has replaced this one")
                             .onlyIf(Condition.LOSS_ACCEPTED));
         }
-        List<Member> silent = otherVoters().stream()
-                .filter(voter -> target.status(voter.id()).isEmpty())
-                .toList();
+        List<Member> silent = otherVoters(voter -> target.status(voter.id()).isEmpty());
         Plan plan;
         if (needsReplacement() && otherVoters().size() < quorumSize() && silent.isEmpty()) {
             // Waiting cannot help here. Only its own host can tell whether a running member still has its files.

@@ -27,6 +27,7 @@ import java.net.URI;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 
 /**
@@ -53,9 +54,7 @@ abstract class Rows {
     /** Advises waiting for the operation, or diagnosing the voters that are down, for which it may be waiting. */
     Plan await() {
         Plan wait = Plan.of(RepairAction.WAIT, Steps.AWAIT_AGENT);
-        List<Member> down = otherVoters().stream()
-                .filter(voter -> voter.isStarted() && !target.isServing(voter))
-                .toList();
+        List<Member> down = otherVoters(voter -> voter.isStarted() && !target.isServing(voter));
         return down.isEmpty() || target.quorum() != Quorum.SERVING
                 ? wait
                 : askHosts("The agent may be waiting for other members. To find the cause", down);
@@ -198,6 +197,10 @@ abstract class Rows {
 
     List<Member> otherVoters() {
         return state.otherMembers().stream().filter(member -> !member.learner()).toList();
+    }
+
+    List<Member> otherVoters(Predicate<Member> condition) {
+        return otherVoters().stream().filter(condition).toList();
     }
 
     /** Names the ports of the members, which their hosts must be able to reach. */
