@@ -482,9 +482,11 @@ record Evidence(
     }
 
     ConditionResult unitStopped() {
-        return evaluateUnit(state -> state.activeState() == ActiveState.INACTIVE
-                && state.result() == ServiceResult.SUCCESS
-                && lastOperation.filter(LastOperation::isBetweenStopAndStart).isEmpty());
+        return evaluateUnit(state -> state.activeState() == ActiveState.INACTIVE && state.result() == ServiceResult.SUCCESS);
+    }
+
+    ConditionResult restartInProgress() {
+        return ConditionResult.of(lastOperation.filter(LastOperation::isBetweenStopAndStart).isPresent(), "This agent is restarting etcd.");
     }
 
     ConditionResult unitKilled() {

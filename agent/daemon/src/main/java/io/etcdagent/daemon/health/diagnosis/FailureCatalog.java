@@ -164,7 +164,7 @@ final class FailureCatalog {
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
-                    .unless(ClusterEvidence::lostWrites, Evidence::unitSetupFailed)
+                    .unless(ClusterEvidence::lostWrites, Evidence::unitSetupFailed, Evidence::restartInProgress)
                     .describe(FailureCatalog::describeStop)
                     .build("Do not replace the member only because it is stopped."),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
