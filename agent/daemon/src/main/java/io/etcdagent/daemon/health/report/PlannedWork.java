@@ -75,11 +75,7 @@ public final class PlannedWork {
                 && found.membersInState(RolloutMemberState.RUNNING).stream()
                         .anyMatch(turn -> turn.id().equals(record.memberId())));
         String context = rollout.map(RolloutView::describeProgress).orElseGet(record::describeOrigin);
-        String state = record.isCompletedStop() ? describeStop(member, view) : record.describeState();
-        if (record.kind() == OperationKind.RESTART
-                && member.filter(view::isServing).isPresent()) {
-            state = "is restarting";
-        }
+        String state = describeState(record, member, view);
         return Concern.of(
                         DiagnosisId.MAINTENANCE,
                         member.stream().allMatch(view::isServing)
@@ -106,8 +102,12 @@ public final class PlannedWork {
                 .map(Member::id);
     }
 
-    /** Says what has become of a member that was stopped. The record says only what was intended. */
-    private static String describeStop(Optional<Member> member, ClusterView view) {
+    /** Says what has become of the member. The record says only what was intended. */
+    private static String describeState(Disruption record, Optional<Member> member, ClusterView view) {
+        if (!record.isCompletedStop()) {
+            boolean back = record.kind() == OperationKind.RESTART && member.filter(view::isServing).isPresent();
+            return back ? "is restarting" : record.describeState();
+        }
         if (member.filter(found -> view.liveness(found) == Liveness.ALIVE).isPresent()) {
             return "runs again, but is still marked for maintenance";
         }
