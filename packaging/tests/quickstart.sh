@@ -2,7 +2,19 @@
 # Quickstart tests. Sourced by commands.sh, after setup.sh. Each test prints its failures and returns a status.
 # shellcheck disable=SC2154
 
-summary_pattern='^rolling restart: 3/3 members restarted, [1-9][0-9]* acknowledged writes, 0 lost, longest write stall [0-9]+ ms$'
+# The lines that a run with --keep must print, in this order.
+expected_quickstart_lines=(
+    '^== 1[.] '
+    '^== 2[.] '
+    ' /registry/events/'
+    ' /service/postgres/members/db1$'
+    '^== 3[.] '
+    '^3/3 members restarted, longest write stall [0-9]+ ms$'
+    '^== 4[.] '
+    '^Cluster is degraded: .* was rolled back'
+    '^[1-9][0-9]* acknowledged writes, 0 lost$'
+    '^The cluster is still running'
+)
 
 # with_temp_directory COMMAND…: runs the command with a new temporary directory as its first argument.
 with_temp_directory() {
@@ -29,13 +41,22 @@ test_keep_option() {
     local directory=$1 etcd=$2 cluster status=0
     quickstart "$directory" --etcd "$etcd" --keep >"$directory/out" 2>&1 || status=1
     cat "$directory/out" >&2
-    grep -qE "$summary_pattern" "$directory/out" || { log "the summary line is missing"; status=1; }
-    grep -q '^Cluster is degraded: .* was rolled back' "$directory/out" || { log "health did not name the rollback"; status=1; }
+    assert_lines_in_order "$directory/out" "${expected_quickstart_lines[@]}" || status=1
     cluster=$(sed -n 's/.*quickstart.sh --stop //p' "$directory/out")
     [ -n "$cluster" ] || return 1
     run_printed_commands "$directory/out" || status=1
     quickstart "$directory" --etcd "$etcd" --stop "$cluster" || status=1
     assert_clean "$directory" && return "$status"
+}
+
+# assert_lines_in_order FILE PATTERN…: fails unless each pattern matches a line after the match of the previous one.
+assert_lines_in_order() {
+    local file=$1 line
+    shift
+    while [ $# -gt 0 ] && IFS= read -r line; do
+        if [[ $line =~ $1 ]]; then shift; fi
+    done <"$file"
+    [ $# = 0 ] || { log "this line is missing or out of order: $1"; return 1; }
 }
 
 # run_printed_commands FILE: runs the commands that the quickstart printed: one per agent, one curl and one etcdctl.

@@ -44,9 +44,19 @@ record DemoCluster(Path image, TestAgents agents) {
                                 "false"))));
     }
 
-    Workload startWorkload() {
+    /**
+     * Starts writers whose keys are named like the Kubernetes events of the pods of a StatefulSet.
+     *
+     * @param statefulSet its namespace and name, such as {@code default/web}; must differ for each workload
+     */
+    Workload startWorkload(String statefulSet) {
         List<URI> endpoints = agents.all().stream().map(TestAgent::endpoint).toList();
-        return Workload.start(endpoints, WRITERS, Optional.empty(), WRITE_INTERVAL);
+        return Workload.start(
+                endpoints,
+                WRITERS,
+                Optional.empty(),
+                WRITE_INTERVAL,
+                writer -> "/registry/events/" + statefulSet + "-" + writer + ".");
     }
 
     /**

@@ -4,7 +4,7 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.testkit.DataDirectorySnapshot;
 import io.etcdagent.testkit.EtcdBinaries;
-import io.etcdagent.testkit.Etcdctl;
+import io.etcdagent.testkit.KeyWriter;
 import io.etcdagent.testkit.Outage;
 import io.etcdagent.testkit.OutageObserver;
 import io.etcdagent.testkit.TestAgent;
@@ -31,7 +31,7 @@ final class Quickstart {
 
     private static final Duration TIMEOUT = Duration.ofSeconds(60);
 
-    private static final String EXAMPLE_KEY = "/service/postgres/leader";
+    private static final String PATRONI_PREFIX = "/service/postgres/";
 
     // Exit statuses of etcd-agentctl.
     private static final int OK = 0;
@@ -50,10 +50,10 @@ final class Quickstart {
                 + ") with one agent per member");
         DemoCluster cluster = DemoCluster.start(Path.of(args[0]), members);
         Report report = new Quickstart(cluster).run();
+        report.lines().forEach(System.out::println);
         if (List.of(args).contains("keep")) {
             printUsage(cluster);
         }
-        report.lines().forEach(System.out::println);
         System.exit(report.problems().isEmpty() ? 0 : 1);
     }
 
@@ -66,15 +66,16 @@ final class Quickstart {
 
         System.out.println("\n== 2. Look at the data");
         runCtl(first, OK, "prefixes");
-        runCtl(first, OK, "get", EXAMPLE_KEY);
+        runCtl(first, OK, "keys", PATRONI_PREFIX);
+        runCtl(first, OK, "get", PATRONI_PREFIX + "leader");
 
         // The leader is restarted last, so it is a follower when its disk is rolled back.
         TestAgent victim = cluster.agents().leader();
         DataDirectorySnapshot oldDisk = victim.snapshotDisk();
-        try (Workload workload = cluster.startWorkload()) {
+        try (Workload workload = cluster.startWorkload("default/web")) {
             System.out.println("\n== 3. Restart every member under write load");
             List<Report.Row> rows = rollingRestart(workload);
-            Duration stall = workload.maxStall();
+            Report.formatRestart(rows, workload.maxStall()).forEach(System.out::println);
 
             System.out.println("\n== 4. Recover a member whose disk was restored from a snapshot");
             rollBackAndRecover(victim, oldDisk);
@@ -82,14 +83,20 @@ final class Quickstart {
             System.out.println("\nReading back every acknowledged write from each member");
             // Reads from every member, which also verifies that all are healthy again.
             int lost = workload.stopAndFindLostWrites().size();
-            return new Report(rows, workload.acknowledgedCount(), lost, stall, failures);
+            return new Report(rows, workload.acknowledgedCount(), lost, failures);
         }
     }
 
     /** Writes some keys to look at. That also loads the client's classes, which would otherwise count as a stall. */
     private void writeExampleData(TestAgent agent) {
-        new Etcdctl(agent.endpoint()).run("put", EXAMPLE_KEY, "db1");
-        try (Workload workload = cluster.startWorkload()) {
+        try (KeyWriter writer = new KeyWriter(agent.endpoint())) {
+            writer.put(PATRONI_PREFIX + "config", "{\"ttl\":30,\"loop_wait\":10,\"retry_timeout\":10}")
+                    .put(PATRONI_PREFIX + "leader", "db1")
+                    .put(PATRONI_PREFIX + "members/db1", "{\"role\":\"primary\",\"state\":\"running\"}")
+                    .put(PATRONI_PREFIX + "members/db2", "{\"role\":\"replica\",\"state\":\"running\"}")
+                    .flush();
+        }
+        try (Workload workload = cluster.startWorkload("monitoring/prometheus")) {
             workload.awaitMoreWrites(BASELINE_WRITES, TIMEOUT);
         }
     }

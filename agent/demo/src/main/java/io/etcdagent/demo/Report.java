@@ -10,11 +10,9 @@ import java.util.Optional;
  * The result of the quickstart.
  *
  * @param lostWrites the number of acknowledged writes that were missing on any member at the end
- * @param longestStall the longest wait for a write during the rolling restart
  * @param otherProblems problems that cannot be derived from the other record components
  */
-record Report(
-        List<Row> rows, int acknowledgedWrites, int lostWrites, Duration longestStall, List<String> otherProblems) {
+record Report(List<Row> rows, int acknowledgedWrites, int lostWrites, List<String> otherProblems) {
 
     private static final String FORMAT = "%-8s %-15s %-10s %-10s %s";
 
@@ -62,18 +60,26 @@ record Report(
         return problems;
     }
 
-    List<String> lines() {
+    /**
+     * Formats the result of the rolling restart, which is shown before the next task begins.
+     *
+     * @param longestStall the longest wait for a write during the restart
+     */
+    static List<String> formatRestart(List<Row> rows, Duration longestStall) {
         List<String> lines = new ArrayList<>(
                 List.of("", String.format(FORMAT, "member", "address", "pid before", "pid after", "down for")));
         rows.forEach(row -> lines.add(row.format()));
-        problems().forEach(problem -> lines.add("FAILED: " + problem));
         lines.add(String.format(
-                "rolling restart: %d/%d members restarted, %d acknowledged writes, %d lost, longest write stall %d ms",
-                rows.stream().filter(Row::wasRestarted).count(),
-                rows.size(),
-                acknowledgedWrites,
-                lostWrites,
-                longestStall.toMillis()));
+                "%d/%d members restarted, longest write stall %d ms",
+                rows.stream().filter(Row::wasRestarted).count(), rows.size(), longestStall.toMillis()));
+        return lines;
+    }
+
+    /** Formats the result of reading back the writes, and the problems of all tasks. */
+    List<String> lines() {
+        List<String> lines = new ArrayList<>();
+        lines.add(acknowledgedWrites + " acknowledged writes, " + lostWrites + " lost");
+        problems().forEach(problem -> lines.add("FAILED: " + problem));
         return lines;
     }
 }

@@ -1,6 +1,7 @@
 package io.etcdagent.demo;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertLinesMatch;
 
 import io.etcdagent.testkit.Outage;
 import io.etcdagent.testkit.Outage.Cause;
@@ -17,12 +18,29 @@ class ReportTest {
             new Outage("node1", Cause.AGENT, Duration.ofSeconds(1), Optional.of(Duration.ofSeconds(3)));
 
     @Test
-    void lines_success_endsWithSummary() {
+    void formatRestart_restartedMember_showsDowntimeAndSummary() {
+        Report.Row row = new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(OUTAGE));
+        assertLinesMatch(
+                List.of(
+                        "",
+                        "member .* down for",
+                        "node1 .* 2000 ms",
+                        "1/1 members restarted, longest write stall 57 ms"),
+                Report.formatRestart(List.of(row), Duration.ofMillis(57)));
+    }
+
+    @Test
+    void lines_lostWrites_endsWithFailure() {
+        Report report = report(new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(OUTAGE)), 1200, 2);
+        assertEquals(
+                List.of("1200 acknowledged writes, 2 lost", "FAILED: 2 acknowledged writes were lost"), report.lines());
+    }
+
+    @Test
+    void lines_success_countsWrites() {
         Report report = report(new Report.Row("node1", "127.64.0.1", BEFORE, AFTER, List.of(OUTAGE)), 1200, 0);
         assertEquals(List.of(), report.problems());
-        assertEquals(
-                "rolling restart: 1/1 members restarted, 1200 acknowledged writes, 0 lost, longest write stall 57 ms",
-                report.lines().get(report.lines().size() - 1));
+        assertEquals(List.of("1200 acknowledged writes, 0 lost"), report.lines());
     }
 
     @Test
@@ -33,7 +51,6 @@ class ReportTest {
                                 List.of(new Report.Row("node1", "127.64.0.1", BEFORE, BEFORE, List.of())),
                                 10,
                                 2,
-                                Duration.ZERO,
                                 List.of("other problem"))
                         .problems());
         assertEquals(
@@ -43,6 +60,6 @@ class ReportTest {
     }
 
     private static Report report(Report.Row row, int acknowledged, int lost) {
-        return new Report(List.of(row), acknowledged, lost, Duration.ofMillis(57), List.of());
+        return new Report(List.of(row), acknowledged, lost, List.of());
     }
 }

@@ -19,6 +19,7 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.HashMap;
 import java.util.List;
+import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
 import java.util.UUID;
@@ -27,6 +28,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntFunction;
 
 /**
  * Writes to a cluster continuously and then verifies that every acknowledged write is present on all members.
@@ -72,14 +74,29 @@ public final class Workload implements AutoCloseable {
      * @param writeInterval the pause after each write
      */
     public static Workload start(List<URI> endpoints, int writers, Optional<SslContext> tls, Duration writeInterval) {
+        String prefix = "/written/" + UUID.randomUUID() + "/";
+        return start(endpoints, writers, tls, writeInterval, writer -> prefix + writer + "/");
+    }
+
+    /**
+     * Like {@link #start(List, int, Optional, Duration)}, with keys that the caller names.
+     *
+     * @param prefixOfWriter returns the beginning of a writer's keys, given its number. No other writer or workload may
+     *     use that prefix, because its keys would hide a lost write
+     */
+    public static Workload start(
+            List<URI> endpoints,
+            int writers,
+            Optional<SslContext> tls,
+            Duration writeInterval,
+            IntFunction<String> prefixOfWriter) {
         Workload workload = new Workload(
                 endpoints.stream()
                         .map(endpoint -> Member.connect(endpoint, tls))
                         .toList(),
                 writeInterval);
-        String prefix = "/written/" + UUID.randomUUID() + "/";
         for (int number = 0; number < writers; number++) {
-            workload.writers.add(workload.new Writer(prefix + number + "/", number));
+            workload.writers.add(workload.new Writer(prefixOfWriter.apply(number), number));
         }
         workload.writers.forEach(Thread::start);
         return workload;
@@ -316,11 +333,11 @@ public final class Workload implements AutoCloseable {
         }
 
         private String pagePrefix(int page) {
-            return prefix + page + "/";
+            return prefix + String.format(Locale.ROOT, "%07d", page);
         }
 
         private String key(int number) {
-            return pagePrefix(number / PAGE_SIZE) + number;
+            return pagePrefix(number / PAGE_SIZE) + String.format(Locale.ROOT, "%03d", number % PAGE_SIZE);
         }
 
         private String value(int number) {

@@ -81,6 +81,6 @@ final class WorkloadIT {
     }
 
     private static String expectedValue(String key) {
-        return "value " + key.substring(key.lastIndexOf('/') + 1);
+        return "value " + Integer.parseInt(key.substring(key.lastIndexOf('/') + 1));
     }
 }
