@@ -140,5 +140,6 @@ public enum DiagnosisId implements WireEnum {
     BACKUP_SCHEDULE,
     GUARD,
     VOTERS,
+    DEFECTIVE_VERSION,
     DIFFERENCES
 }

@@ -5,9 +5,11 @@ import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Symptom;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.host.spelling.Guides;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.AgentView;
@@ -45,6 +47,25 @@ final class ClusterChecks {
                         Place.EVERY_HOST,
                         "Set ETCD_AGENT_BACKUP_INTERVAL in /etc/default/etcd-agent to 6h, or to off if you have your own backups. To apply it",
                         ControlAgent.RESTART)));
+    }
+
+    /** Warns of the members that run a release of etcd that can corrupt data. */
+    static Optional<CheckView> defectiveVersion(ClusterView view) {
+        List<String> hosts = view.statusByMember().entrySet().stream()
+                .filter(entry -> EtcdVersion.parse(entry.getValue().version())
+                        .filter(EtcdVersion::canCorruptData)
+                        .isPresent())
+                .map(entry -> NextStep.sanitizeName(entry.getKey().hostName()))
+                .sorted()
+                .toList();
+        if (hosts.isEmpty()) {
+            return Optional.empty();
+        }
+        return Optional.of(CheckView.warning(
+                DiagnosisId.DEFECTIVE_VERSION,
+                "A bug in etcd 3.5.0 to 3.5.5 can corrupt data on " + Place.joinWords(hosts) + ".",
+                "After a crash, a member can lack writes (etcd-io/etcd#13766) or apply them twice (etcd-io/etcd#14730).",
+                NextStep.manual("To upgrade to the latest etcd 3.5, follow " + Guides.UPGRADE)));
     }
 
     /** Warns of a cluster with two voters, unless a member is down or still joining, which is a problem instead. */

@@ -179,6 +179,7 @@ public record HealthReports(
             ClusterChecks.voters(view, agentProblems.identity().settings(), spelling)
                     .ifPresent(checks::add);
         }
+        ClusterChecks.defectiveVersion(view).ifPresent(checks::add);
         ClusterChecks.backupSchedule(differences.agents(), view).ifPresent(checks::add);
         if (rollouts.active().isEmpty()) {
             Differences.compare(differences.agents(), view).ifPresent(checks::add);

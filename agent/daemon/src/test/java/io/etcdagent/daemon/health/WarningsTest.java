@@ -6,6 +6,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Rank;
+import io.etcdagent.daemon.health.report.Warnings;
 import io.etcdagent.daemon.health.resources.Check;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -22,6 +25,7 @@ import java.util.Map;
 import java.util.Optional;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests the warnings that m1 derives from the registrations and the member list. */
@@ -83,6 +87,42 @@ class WarningsTest {
         assertFalse(lacksSchedule(agent(1, UNSET), agent(2, scheduled)));
         assertFalse(lacksSchedule(agent(1, UNSET), agent(2, off)));
         assertFalse(lacksSchedule(agent(2, UNSET)), "this agent has not registered yet");
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "3.4.0, false",
+        "3.4.45, false",
+        "3.5.0-rc.1, true",
+        "3.5.0, true",
+        "3.5.5, true",
+        "3.5.6, false",
+        "3.5.10, false",
+        "3.6.0, false",
+        "'', false",
+        "unknown, false"
+    })
+    void defectiveVersion_warnsOnlyOfAffectedReleases(String version, boolean warns) {
+        ClusterView view = ClusterFixture.of(3).version(2, version).cluster();
+        assertEquals(warns, ClusterChecks.defectiveVersion(view).isPresent());
+    }
+
+    @Test
+    void defectiveVersion_someMembers_namesThemInOneWarning() {
+        ClusterView view = ClusterFixture.of(3)
+                .version(1, "3.5.2")
+                .version(2, "3.5.6")
+                .version(3, "3.5.5")
+                .cluster();
+
+        CheckView check = ClusterChecks.defectiveVersion(view).orElseThrow();
+
+        assertEquals("A bug in etcd 3.5.0 to 3.5.5 can corrupt data on m1 and m3.", check.message());
+        assertEquals(
+                "To upgrade to the latest etcd 3.5, follow /usr/share/doc/etcd-agent/upgrade.md",
+                NextStep.join(check.next()));
+        assertEquals(
+                Rank.Harm.NONE, Warnings.of(check, view).orElseThrow().rank().harm());
     }
 
     private static Optional<CheckView> voters(ClusterFixture cluster) {

@@ -52,6 +52,11 @@ public record EtcdVersion(int major, int minor, int patch) implements Comparable
         return compareTo(new EtcdVersion(3, 4, 0)) >= 0;
     }
 
+    /** Returns whether this is one of 3.5.0 to 3.5.5, in which a crash can make a member's data differ. */
+    public boolean canCorruptData() {
+        return major == 3 && minor == 5 && patch <= 5;
+    }
+
     /** Returns whether this etcd can be a member of a cluster: it has the cluster's minor version, or the next one. */
     public boolean canRunIn(EtcdVersion clusterVersion) {
         return major == clusterVersion.major && (minor == clusterVersion.minor || minor == clusterVersion.minor + 1);

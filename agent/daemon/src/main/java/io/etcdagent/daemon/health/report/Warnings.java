@@ -36,7 +36,8 @@ public final class Warnings {
             DiagnosisId.BACKUP_ERRORS,
             DiagnosisId.BACKUP_AGE,
             DiagnosisId.START_AT_BOOT,
-            DiagnosisId.RESTART_PENDING);
+            DiagnosisId.RESTART_PENDING,
+            DiagnosisId.DEFECTIVE_VERSION);
 
     private Warnings() {}
 
