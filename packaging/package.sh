@@ -34,6 +34,14 @@ package_version=${version/-/\~}
 SOURCE_DATE_EPOCH=$(date -d "$(pom_value project.build.outputTimestamp)" +%s)
 export SOURCE_DATE_EPOCH
 
+# The project has no mail address, but a .deb must have one. In a workflow, it is GitHub's no-reply address of the owner.
+homepage=$(repository_url)
+if [ -n "$homepage" ]; then
+    maintainer="$GITHUB_REPOSITORY_OWNER <$GITHUB_REPOSITORY_OWNER@users.noreply.${GITHUB_SERVER_URL#*://}>"
+else
+    maintainer='The etcd-agent developers <etcd-agent@localhost>'
+fi
+
 # Prints the minimum glibc version that the native code requires.
 glibc_version() { required_glibc "$lib_dir"/etcd-agent "$lib_dir"/*.so; }
 
@@ -56,6 +64,7 @@ build_deb() {
     (cd "$staging" && find etc -type f -printf '/%p\n' | sort) | cat - "$sources/deb/conffiles" >"$staging/DEBIAN/conffiles"
     (cd "$staging" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$staging/DEBIAN/md5sums"
     sed -e "s/@VERSION@/$package_version/" -e "s/@SIZE@/$(installed_kib)/" -e "s/@LIBRARIES@/$(deb_libraries)/" \
+        -e "s/@MAINTAINER@/$maintainer/" -e "s|@HOMEPAGE@|$homepage|" -e '/^Homepage: $/d' \
         "$sources/deb/control.$runtime" >"$staging/DEBIAN/control"
     find "$staging" -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
     dpkg-deb --root-owner-group "-Z$deb_compression" --build "$staging" "$target/${package}_${version}_$architecture.deb" >/dev/null
@@ -63,7 +72,8 @@ build_deb() {
 }
 
 print_deb_changelog() {
-    sed -e "s/@PACKAGE@/$package/" -e "s/@VERSION@/$package_version/" -e "s/@DATE@/$(date -R -d "@$SOURCE_DATE_EPOCH")/" "$sources/deb/changelog"
+    sed -e "s/@PACKAGE@/$package/" -e "s/@VERSION@/$package_version/" -e "s/@DATE@/$(date -R -d "@$SOURCE_DATE_EPOCH")/" \
+        -e "s/@MAINTAINER@/$maintainer/" "$sources/deb/changelog"
 }
 
 # Prints the installed size in KiB. Unlike the output of du, it does not depend on the file system.
@@ -86,6 +96,7 @@ build_rpm() {
         --define "_rpmdir $target" --define "_rpmfilename $file" --define "_binary_payload $rpm_compression" \
         --define "tree $tree" --define "runtime $runtime" --define "package_version $package_version" \
         --define "changelog_date $(date -d "@$SOURCE_DATE_EPOCH" '+%a %b %d %Y')" \
+        --define "maintainer $maintainer" ${homepage:+--define "homepage $homepage"} \
         --define "libraries $(rpm_libraries)" "$sources/rpm/etcd-agent.spec"
     log "Built $target/$file"
 }

@@ -66,6 +66,9 @@ cgroup_root() {
 # pom_value ELEMENT: prints the content of the first such element in the top-level pom.xml.
 pom_value() { sed -n "/<$1>/ { s|.*<$1>\(.*\)</$1>.*|\1|p; q }" "$root/pom.xml"; }
 
+# Prints the URL of the repository whose workflow is running, or nothing outside a workflow.
+repository_url() { [ -z "${GITHUB_REPOSITORY:-}" ] || printf '%s\n' "$GITHUB_SERVER_URL/$GITHUB_REPOSITORY"; }
+
 # --- Java ----------------------------------------------------------------------------------------
 
 # Prints the major version of the JDK in a directory, or nothing if it is not a JDK.

@@ -25,7 +25,10 @@ Release:        1
 Summary:        Keeps etcd members healthy and restarts them one at a time
 License:        Apache-2.0 AND GPL-2.0-only WITH Classpath-exception-2.0 AND BSD-3-Clause AND MIT
 Group:          System Environment/Daemons
-Packager:       The etcd-agent developers
+Packager:       %{maintainer}
+%if %{defined homepage}
+URL:            %{homepage}
+%endif
 # The bundled libraries are private, so they must not satisfy the dependencies of other packages.
 AutoReqProv:    no
 Requires:       systemd >= 246
@@ -85,5 +88,5 @@ install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../d
 %license /usr/share/licenses/%{name}
 
 %changelog
-* %{changelog_date} The etcd-agent developers - %{version}-%{release}
+* %{changelog_date} %{maintainer} - %{version}-%{release}
 - See /usr/share/doc/etcd-agent/CHANGELOG.md.
