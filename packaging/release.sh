@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds all files of a release. See --help.
+# Builds the files of a release, and attaches them to it. See --help.
 set -euo pipefail
 export LC_ALL=C
 # shellcheck source=packaging/setup.sh
@@ -7,42 +7,60 @@ export LC_ALL=C
 
 usage() {
     cat <<'END'
-usage: bash packaging/release.sh [--sign KEY]
+usage: bash packaging/release.sh jvm|native|finish|draft DIRECTORY
 
-Builds the current commit from scratch, and writes these files to packaging/target/release:
+Runs one step of a release. The steps collect its files in DIRECTORY, which must be outside the working tree.
 
-  - etcd-agent and etcd-agent-jvm, each as a .deb and an .rpm
-  - a CycloneDX SBOM for each of the two
-  - an archive with etcd-agentctl alone, which needs only Java
-  - an archive with the Ansible role
-  - the jar of the Java client
-  - SHA256SUMS, which 'sha256sum --check' verifies
+  jvm      builds etcd-agent-jvm as a .deb and an .rpm, its CycloneDX SBOM, an archive with etcd-agentctl alone, an
+           archive with the Ansible role, and the Java client with its POM and sources; adds the smoke test
+  native   builds etcd-agent as a .deb and an .rpm, and its SBOM. Requires x86-64, and a JDK 25 with the latest security
+           update, which becomes part of the binary. A release can do without this step
+  finish   writes SHA256SUMS, which 'sha256sum --check' verifies, and NOTES.md, the version's section of the changelog
+  draft    creates a draft release on GitHub with these files and notes, or replaces it. Requires gh and the tag
 
-  --sign KEY   also write SHA256SUMS.asc, a signature with this GnuPG key, which 'gpg --verify' checks
-
-Requires a clean working tree, x86-64, and a JDK 25 with the latest security update, which becomes part of the native
-binary. Deletes the target directories first. Does not run tests, and does not publish anything.
+jvm and native build the current commit from scratch: they require a clean working tree, and delete the target
+directories first. No step runs tests.
 END
 }
 
 target=$root/packaging/target
 version=$(pom_value version)
 
-# The directory is renamed into place, so that it never contains part of a release.
-create_release() {
-    local directory=$target/release.partial
-    mkdir "$directory"
-    cp "$target"/etcd-agent*.{deb,rpm} "$directory"
-    cp "$root/protocol/target/etcd-agent-protocol-$version.jar" "$directory"
-    bash "$root/packaging/packages/build/ctl-archive.sh" >"$directory/etcd-agentctl-$version.tar.gz"
+# --- Building --------------------------------------------------------------------------------------
+
+build_jvm_files() {
+    build_packages jvm
     print_sbom etcd-agent-jvm >"$directory/etcd-agent-jvm-$version.cdx.json"
+    bash "$root/packaging/packages/build/ctl-archive.sh" >"$directory/etcd-agentctl-$version.tar.gz"
+    print_ansible_archive >"$directory/etcd-agent-ansible-$version.tar.gz"
+    cp "$root/protocol/target/etcd-agent-protocol-$version"{.jar,.pom,-sources.jar} "$directory"
+    cp "$root/packaging/smoke-test.sh" "$directory/etcd-agent-smoke-test.sh"
+    cp "$target"/etcd-agent*.{deb,rpm} "$directory"
+}
+
+build_native_files() {
+    [ "$(package_runtime)" = native ] || die "the native binary requires x86-64 and a JDK 25"
+    check_jdk
+    build_packages native
+    check_package_glibc
     print_sbom etcd-agent --jdk "$(native_jdk_value JAVA_VERSION)" --graalvm "$(native_builder_version)" >"$directory/etcd-agent-$version.cdx.json"
+    cp "$target"/etcd-agent*.{deb,rpm} "$directory"
+}
+
+# build_packages jvm|native
+build_packages() {
+    local changes
+    require mvn git python3 dpkg-deb rpmbuild
+    changes=$(git -C "$root" status --porcelain)
+    [ -z "$changes" ] || die "the working tree has changes; commit or remove them first"
+    mkdir -p "$directory"
+    build clean package -Psbom,release
+    bash "$root/packaging/package.sh" "$1"
+}
+
+print_ansible_archive() {
     git -C "$root" ls-files -z packaging/ansible | tar -c -C "$root" --null -T - --owner=0 --group=0 --numeric-owner --mode=a=rX,u+w \
-        --mtime="$(pom_value project.build.outputTimestamp)" --transform="s|^packaging/ansible|etcd-agent-ansible-$version|" |
-        gzip -9n >"$directory/etcd-agent-ansible-$version.tar.gz"
-    (cd "$directory" && sha256sum -- etcd-agent* >SHA256SUMS)
-    [ -z "$signing_key" ] || gpg --local-user "$signing_key" --armor --detach-sign "$directory/SHA256SUMS"
-    mv "$directory" "$target/release"
+        --mtime="$(pom_value project.build.outputTimestamp)" --transform="s|^packaging/ansible|etcd-agent-ansible-$version|" | gzip -9n
 }
 
 # print_sbom PACKAGE OPTION…
@@ -63,25 +81,75 @@ check_jdk() {
         die "the JDK in $(native_jdk) needs glibc $glibc, so the package could not be installed on Debian 12; install the latest Temurin 25"
 }
 
+# A binary that is linked on a newer distribution can need a newer glibc than the JDK's libraries do.
+check_package_glibc() {
+    local glibc
+    glibc=$(dpkg-deb --field "$target/etcd-agent_${version}_amd64.deb" Depends | grep -oP 'libc6 \(>= \K[0-9.]+')
+    [ "${glibc#2.}" -le 34 ] || die "the native package needs glibc $glibc instead of 2.34; build it on Debian 12"
+}
+
+# --- Checksums, notes and the draft ----------------------------------------------------------------
+
+finish() {
+    [ -e "$directory/etcd-agent-jvm_${version}_all.deb" ] || die "$directory lacks the files of the step jvm"
+    (cd "$directory" && sha256sum -- etcd-agent* | tee SHA256SUMS)
+    {
+        [ -e "$directory/etcd-agent_${version}_amd64.deb" ] ||
+            printf '**This release has no native packages. Install etcd-agent-jvm, which has the same commands.**\n'
+        print_changelog_section | make_links_absolute
+    } >"$directory/NOTES.md"
+}
+
+print_changelog_section() {
+    local heading="## $version ("
+    [[ $version != *-SNAPSHOT ]] || heading='## Unreleased'
+    awk -v heading="$heading" '/^## / { selected = index($0, heading) == 1; next } selected' "$root/CHANGELOG.md"
+}
+
+# The changelog's links are relative to its place in the repository, and the notes are shown elsewhere.
+make_links_absolute() {
+    if [ -n "$(repository_url)" ]; then
+        sed -E -e 's|\]\(#|](CHANGELOG.md#|g' -e "s|\]\(([^():]+)\)|]($(repository_url)/blob/$GITHUB_SHA/\1)|g"
+    else
+        cat
+    fi
+}
+
+create_draft() {
+    local tag=v$version files=("$directory"/etcd-agent* "$directory/SHA256SUMS") is_draft
+    is_draft=$(gh release view "$tag" --json isDraft --jq .isDraft) || is_draft=''
+    if [ "$is_draft" = false ]; then
+        # The tag was created by publishing a release on GitHub. This fails instead of replacing a published file.
+        gh release upload "$tag" "${files[@]}"
+    else
+        [ -z "$is_draft" ] || gh release delete "$tag" --yes
+        gh release create "$tag" --draft --verify-tag --title "etcd-agent $version" --notes-file "$directory/NOTES.md" "${files[@]}"
+    fi
+}
+
+# ---------------------------------------------------------------------------------------------------
+
+# Every step begins with this, so that a mistake shows before the build instead of after it.
+check_version() {
+    # GitHub renames a file whose name has other characters, and SHA256SUMS would no longer match.
+    [[ $version =~ ^[0-9A-Za-z.-]+$ ]] || die "the version $version may only have letters, digits, dots and hyphens"
+    [ "${GITHUB_REF_TYPE:-}" != tag ] || [ "$GITHUB_REF_NAME" = "v$version" ] ||
+        die "the tag is $GITHUB_REF_NAME, but pom.xml has version $version"
+    [ -n "$(print_changelog_section)" ] || die "CHANGELOG.md has no section for version $version"
+}
+
 main() {
-    local changes signing_key=''
+    local step directory=${2:-}
     case $#:${1:-} in
-        0:) ;;
-        2:--sign) signing_key=$2 ;;
+        2:jvm) step=build_jvm_files ;;
+        2:native) step=build_native_files ;;
+        2:finish) step=finish ;;
+        2:draft) step=create_draft ;;
         1:--help | 1:-h) usage; exit 0 ;;
         *) usage >&2; exit 2 ;;
     esac
-    require mvn git python3 dpkg-deb rpmbuild
-    [ "$(package_runtime)" = native ] || die "a release includes the native binary, which requires x86-64 and a JDK 25"
-    [ -z "$signing_key" ] || gpg --list-secret-keys "$signing_key" >/dev/null || die "GnuPG has no secret key $signing_key"
-    check_jdk
-    changes=$(git -C "$root" status --porcelain)
-    [ -z "$changes" ] || die "the working tree has changes; commit or remove them first"
-    build clean package -Psbom
-    bash "$root/packaging/package.sh"
-    create_release
-    log "The files of version $version are in $target/release:"
-    cat "$target/release/SHA256SUMS"
+    check_version
+    "$step"
 }
 
 main "$@"

@@ -1,81 +1,99 @@
 name: release
 
+# Started by hand, this is a rehearsal: its files are in the artifact "release", and no release is created.
 on:
   push:
     tags: ['v*']
+  workflow_dispatch:
 
-permissions: {}
-
-defaults:
-  run:
-    shell: bash
+permissions:
+  contents: read
 
 jobs:
-  build:
-    runs-on: ubuntu-24.04
-    timeout-minutes: 60
-    permissions:
-      contents: read
-    # A binary that is linked on a newer distribution can need a newer glibc than the README states.
-    container: debian:12
+  build-jvm:
+    uses: ./.github/workflows/build.yml
+    with:
+      runtime: jvm
+
+  build-native:
+    uses: ./.github/workflows/build.yml
+    with:
+      runtime: native
+
+  test-jvm:
+    needs: build-jvm
+    strategy:
+      fail-fast: false
+      matrix:
+        runner: [ubuntu-24.04, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
     steps:
-      # Without git, the checkout is not a repository, which release.sh requires.
-      - name: Install the tools
-        env:
-          DEBIAN_FRONTEND: noninteractive
-        run: |
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends binutils ca-certificates curl gcc git libc6-dev maven \
-              openjdk-17-jdk-headless python3 rpm unzip
-          git config --system --add safe.directory "$GITHUB_WORKSPACE"
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:
           persist-credentials: false
-      - name: Compare the tag with the version
-        run: |
-          . packaging/setup.sh
-          version=$(pom_value version)
-          [ "$GITHUB_REF_NAME" = "v$version" ] || die "the tag is $GITHUB_REF_NAME, but pom.xml has version $version"
-      # release.sh refuses a JDK that lacks the latest security update.
-      - uses: actions/setup-java@v5
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
         with:
-          distribution: temurin
-          java-version: '25'
-          check-latest: true
-      # Maven uses JAVA_HOME, and the native build finds its JDK in /usr/lib/jvm.
-      - name: Build
-        run: |
-          ln -s "$JAVA_HOME" /usr/lib/jvm/temurin-25
-          JAVA_HOME=/usr/lib/jvm/java-17-openjdk-amd64 bash packaging/release.sh
-      # release.sh checks only the JDK's libraries.
-      - name: Check that glibc 2.34 is enough
-        run: |
-          . packaging/setup.sh
-          glibc=$(dpkg-deb --field packaging/target/release/etcd-agent_*_amd64.deb Depends | grep -oP 'libc6 \(>= \K[0-9.]+')
-          dpkg --compare-versions "$glibc" le 2.34 || die "the native package needs glibc $glibc"
-      - uses: actions/upload-artifact@v4
-        with:
-          name: release
-          path: packaging/target/release/*
-          if-no-files-found: error
+          name: jvm
+          path: /tmp/release
+      - run: sudo apt-get update -qq
+      - run: sudo bash packaging/smoke-test.sh /tmp/release/*.deb
+        timeout-minutes: 15
 
-  # A separate job, so that no code of the build runs with permission to write.
-  attach:
-    needs: build
+  # An update of the JDK can break the binary in ways that only show at run time.
+  test-native:
+    needs: build-native
     runs-on: ubuntu-24.04
-    timeout-minutes: 10
-    permissions:
-      contents: write
+    timeout-minutes: 30
     steps:
-      - uses: actions/download-artifact@v4
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: native
+          path: /tmp/release
+      - run: sudo apt-get update -qq
+      - run: sudo bash packaging/smoke-test.sh /tmp/release/*.deb
+        timeout-minutes: 15
+
+  # A separate job, so that neither Maven nor the packages run with permission to write.
+  # If a native job has failed, the run fails too, but the release still gets the JVM files.
+  release:
+    needs: [test-jvm, test-native]
+    if: ${{ !cancelled() && needs.test-jvm.result == 'success' }}
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    permissions:
+      contents: write # to create the release
+      id-token: write # to sign the attestation
+      attestations: write # to store it
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: jvm
+          path: /tmp/release
+      - if: needs.test-native.result == 'success'
+        uses: actions/download-artifact@3e5f45b2cfb9172054b4087a40e8e0b5a5461e7c # v8.0.1
+        with:
+          name: native
+          path: /tmp/release
+      - run: bash packaging/release.sh finish /tmp/release
+      - uses: actions/upload-artifact@bbbca2ddaa5d8feaa63e36b76fdaad77386f024f # v7.0.0
         with:
           name: release
-          path: release
-      - name: Attach the files to the release
+          path: /tmp/release
+          overwrite: true
+      - if: github.event_name == 'push'
         env:
           GH_REPO: ${{ github.repository }}
           GH_TOKEN: ${{ github.token }}
-        run: |
-          gh release view "$GITHUB_REF_NAME" >/dev/null 2>&1 ||
-              gh release create "$GITHUB_REF_NAME" --draft --verify-tag --title "$GITHUB_REF_NAME" --notes 'See CHANGELOG.md.'
-          gh release upload "$GITHUB_REF_NAME" release/* --clobber
+        run: bash packaging/release.sh draft /tmp/release
+      # A private repository has attestations only with GitHub Enterprise Cloud.
+      - if: ${{ !github.event.repository.private }}
+        uses: actions/attest@1e69f48acb82d1966a394da916b4c1698aa569d6 # v4.2.2
+        with:
+          subject-checksums: /tmp/release/SHA256SUMS
