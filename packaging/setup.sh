@@ -12,6 +12,7 @@ declare -A tool_packages=(
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
     [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint [git]=git [make]=make
     [setpriv]=util-linux [nft]=nftables [strace]=strace [mkfs.ext4]=e2fsprogs
+    [ssh]=openssh-client [qemu-system-x86_64]=qemu-system-x86 [cloud-localds]=cloud-image-utils
 )
 
 log() { printf '%s\n' "$*" >&2; }
