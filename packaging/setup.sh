@@ -12,7 +12,7 @@ declare -A tool_packages=(
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
     [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint [git]=git [make]=make
     [setpriv]=util-linux [nft]=nftables [strace]=strace [mkfs.ext4]=e2fsprogs
-    [ssh]=openssh-client [qemu-system-x86_64]=qemu-system-x86 [cloud-localds]=cloud-image-utils
+    [ssh]=openssh-client [qemu-system-x86_64]=qemu-system-x86 [cloud-localds]=cloud-image-utils [zlib]=zlib1g-dev
 )
 
 log() { printf '%s\n' "$*" >&2; }
@@ -34,9 +34,14 @@ await() {
 
 has_command() { command -v "$1" >/dev/null 2>&1; }
 
-# Like has_command, but also knows python3-venv, which Debian packages separately and which has no command.
+# Like has_command, but also knows the tools that have no command.
 has_tool() {
-    if [ "$1" = python3-venv ]; then python3 -c 'import ensurepip' 2>/dev/null; else has_command "$1"; fi
+    case $1 in
+        python3-venv) python3 -c 'import ensurepip' 2>/dev/null ;;
+        # The compiler prints the bare name of a library that it cannot find.
+        zlib) [[ $(cc -print-file-name=libz.so 2>/dev/null) = /* ]] ;;
+        *) has_command "$1" ;;
+    esac
 }
 
 is_debian_like() {

@@ -31,7 +31,7 @@ main() {
     jdk=$(native_jdk)
     [ -n "$jdk" ] || die "JDK $jdk_version is required to build the native binary (Debian 13: openjdk-$jdk_version-jdk-headless; or Temurin)"
     sh "$here/preinst" install || die "the build runs the native binary, which this processor does not support"
-    require mvn cc strip unzip
+    require mvn cc strip unzip zlib
     local cache_entry
     cache_entry=$cache/native/$(build_inputs | sha256sum | cut -c 1-32)
     if [ ! -d "$cache_entry" ]; then
