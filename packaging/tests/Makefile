@@ -24,11 +24,11 @@ ci_clusters := integration-daemon-ci integration-ci quickstart
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_alone := hosts-jvm remote-jvm
 
-long_cpu := packages image image-trixie image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+long_cpu := packages image image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance disturbances disturbances-1 disturbances-3.6 history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database defragment defragment-3.4 defragment-3.6 defragment-3.7 layouts security \
-    five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
+    smoke smoke-13 five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
 # These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
 # more JVM agents.
 long_alone := guard-five double-failures quickstart-long
@@ -72,7 +72,7 @@ etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
 promtool shellcheck generator kubernetes rclone:
 	$(job) tool 15 provide_$@
-image image-jvm image-tools image-trixie image-bullseye image-kubelet image-patroni:
+image image-jvm image-tools image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni:
 	$(job) tool 15 provide_image $@
 build:
 	$(job) build 12 build package
@@ -222,6 +222,10 @@ membership-3.4 membership-3.7: membership-%: $(native) etcd-%
 	$(job) hosts 25 host_tests 600 --etcd $* --hosts 1 --suite membership
 package-hosts: $(native) image-tools
 	$(job) hosts 20 host_tests 900 --suite packages
+smoke: packages image-jvm etcd-3.5 etcd-3.6
+	$(job) hosts 10 host_tests 300 --etcd 3.6 --hosts 1 --suite smoke
+smoke-13: packages image-trixie-jvm etcd-3.5
+	$(job) hosts 10 host_tests 300 --release trixie --etcd 3.5 --hosts 1 smoke_test_passes
 ansible: $(native) image-tools
 	$(job) hosts 30 host_tests 1500 --suite ansible
 remote: $(native) image-tools

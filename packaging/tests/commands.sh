@@ -28,6 +28,7 @@ provide_image() {
         image-jvm) packages=("$java_package") ;;
         image-tools) packages=("${tool_image_packages[@]}") ;;
         image-trixie) host_release=trixie packages=("${container_packages[@]}") ;;
+        image-trixie-jvm) host_release=trixie packages=("$java_package") ;;
         image-kubelet) packages=("${kubelet_packages[@]}") ;;
         image-patroni) packages=("${patroni_packages[@]}") ;;
         image-bullseye) host_release=bullseye ;;

@@ -71,6 +71,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/runbook.sh"
 # shellcheck source=packaging/tests/hosts/release.sh
 . "$lib_directory/release.sh"
+# shellcheck source=packaging/tests/hosts/smoke.sh
+. "$lib_directory/smoke.sh"
 # shellcheck source=packaging/tests/hosts/patroni.sh
 . "$lib_directory/patroni.sh"
 # shellcheck source=packaging/tests/hosts/kubeadm.sh

@@ -22,12 +22,13 @@ The installation scenario always runs first.
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
                    procedures, advice, incidents, evidence, causes, quiet, large_database, packages, ansible, remote,
-                   restore, maintenance, disturbances, defragment, history, runbook, release or platforms; needs the Debian layout
+                   restore, maintenance, disturbances, defragment, history, runbook, release, smoke or platforms;
+                   needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image, or 3.6 for kubeadm
   --layout NAME    set up etcd like Debian's package (debian, the default), like Kubespray (kubespray), or as a
                    static pod under a kubelet (kubeadm), which needs micromamba
-  --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership and security; the default is 3
+  --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership, security and smoke; the default is 3
   --runtime NAME   install etcd-agent (native) or etcd-agent-jvm (jvm); the default is native if a JDK 25 is installed
   --release NAME   bookworm (systemd 252, the default), trixie (257, with Docker and Podman) or bullseye (247)
   --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
@@ -73,6 +74,7 @@ all_scenarios() {
     scenarios_in procedures.sh
     scenarios_in patroni.sh
     scenarios_in platforms.sh
+    scenarios_in smoke.sh
     scenarios_in kubeadm.sh
     scenarios_in scenarios.sh | tail -n 1
 }
@@ -183,7 +185,7 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray|kubeadm) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|causes|quiet|packages|ansible|remote|restore|maintenance|disturbances|defragment|history|runbook|release|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|membership|power_cuts|security|large_database|guard|upgrade|procedures|advice|incidents|evidence|causes|quiet|packages|ansible|remote|restore|maintenance|disturbances|defragment|history|runbook|release|smoke|platforms) ]] || { usage >&2; exit 2; }
     if [ "$layout" = kubeadm ]; then version=${version:-3.6}; else version=${version:-3.4}; fi
     failures=0
     deadline=$((SECONDS + 60 * limit))
@@ -192,7 +194,11 @@ main() {
     [[ ${selected[*]} != *@(incident_|evidence_|cause_|guard_quorum_|rate_limit)* ]] || require nft strace
     [[ ${selected[*]} != *@(power_cuts_|survives_full_disk)* ]] || { require mkfs.ext4 && host_disks=ext4; }
     [[ ${selected[*]} != *patroni_* ]] || host_packages+=("${patroni_packages[@]}")
-    [ "$host_release" != trixie ] || host_packages+=("${container_packages[@]}")
+    if [[ ${selected[*]} = *smoke_test_* ]]; then
+        host_packages=("$java_package")
+    elif [ "$host_release" = trixie ]; then
+        host_packages+=("${container_packages[@]}")
+    fi
     setup_cluster "$version" "$layout" "$count"
     start_observer || die "cannot start the workload"
     log "$count hosts with etcd $version and the layout $layout are up after $((SECONDS - start_time)) s; testing ${agent_package##*/}"
