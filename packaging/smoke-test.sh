@@ -31,8 +31,9 @@ command_timeout=600
 unit=/etc/systemd/system/etcd.service
 data_directory=/var/lib/etcd
 certificates=/etc/etcd-smoke-test
-# SELinux lets systemd run what is in this directory.
-programs=/usr/local/bin
+# SELinux lets systemd run what is in this directory. Unlike /usr/local/bin, only root can write to it on any host, which
+# the agent requires.
+programs=/usr/bin
 agent_files=(/var/lib/etcd-agent /etc/etcd-agent /etc/default/etcd-agent{,.rpmsave})
 
 refuse() {

@@ -53,8 +53,16 @@ jobs:
         with:
           name: native
           path: /tmp/release
+      # Ubuntu's etcd is built with an old Go, whose TLS lacks the key exchange on which the binary has failed before.
+      - uses: actions/setup-go@b7ad1dad31e06c5925ef5d2fc7ad053ef454303e # v7.0.0
+        with:
+          go-version: stable
+          cache: false
       - run: sudo apt-get update -qq
-      - run: sudo bash packaging/smoke-test.sh /tmp/release/*.deb
+      - run: |
+          . packaging/setup.sh
+          etcd=$(etcd_directory 3.6)
+          sudo bash packaging/smoke-test.sh /tmp/release/*.deb "$etcd"
         timeout-minutes: 15
 
   # A separate job, so that neither Maven nor the packages run with permission to write.
