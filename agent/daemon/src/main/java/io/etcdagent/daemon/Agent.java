@@ -172,8 +172,7 @@ public final class Agent implements AutoCloseable {
                 host.bootIdSource(),
                 new DependentServices(
                         host.unit(), config.stateDirectory().resolve("dependents.json"), config.verifyTimeout(), time),
-                new OperationHistory(
-                        config.stateDirectory().resolve("operations"), monitors.incidents(), time),
+                new OperationHistory(config.stateDirectory().resolve("operations"), monitors.incidents(), time),
                 counters::trackOperation,
                 time);
         Guard guard = new Guard(services, access.health(), operations, time);

@@ -57,7 +57,6 @@ public record HealthPipeline(
                 new TrafficProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
                 new RecentEvents(host.unit()),
                 monitors,
-
                 reports);
     }
 
@@ -105,7 +104,9 @@ public record HealthPipeline(
 
     /** Switches to a restored cluster with a new ID once an operator has accepted the restore on any host. */
     private void switchToRestoredCluster(ClusterView view) {
-        cluster.rollbacks().acceptedSuccessor(view).ifPresent(list -> cluster.access().requestSwitch(list, view.localId()));
+        cluster.rollbacks()
+                .acceptedSuccessor(view)
+                .ifPresent(list -> cluster.access().requestSwitch(list, view.localId()));
     }
 
     /**

@@ -57,13 +57,11 @@ public final class SnapshotFile {
      * @return the size of the file, including the 32-byte checksum
      * @throws SnapshotException if the snapshot fails or is invalid, in which case no file is created
      */
-    public long take(EtcdConnection member, Consumer<TransferProgress> onProgress)
-            throws SnapshotException {
+    public long take(EtcdConnection member, Consumer<TransferProgress> onProgress) throws SnapshotException {
         return take(member, SNAPSHOT_TIMEOUT, IDLE_TIMEOUT, onProgress);
     }
 
-    long take(
-            EtcdConnection member, Duration timeout, Duration idleTimeout, Consumer<TransferProgress> onProgress)
+    long take(EtcdConnection member, Duration timeout, Duration idleTimeout, Consumer<TransferProgress> onProgress)
             throws SnapshotException {
         if (Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
             throw new SnapshotException("cannot save the snapshot: " + path + " already exists");

@@ -125,10 +125,12 @@ final class JoinGateCheck {
             return Evaluation.refused(host, JoinGates.unreachable(host, e.getMessage()));
         }
         if (expectedClusterId == null) {
-            expectedClusterId = Objects.requireNonNullElse(stage.request().cluster(), list.clusterId().hex());
+            expectedClusterId = Objects.requireNonNullElse(
+                    stage.request().cluster(), list.clusterId().hex());
         }
         if (!expectedClusterId.equals(list.clusterId().hex())) {
-            return Evaluation.refused(host, JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId(), host.spelling()));
+            return Evaluation.refused(
+                    host, JoinGates.wrongCluster(endpoint, expectedClusterId, list.clusterId(), host.spelling()));
         }
         ClusterView cluster = host.asJoinTarget(replacement.otherClusters().preview(list));
         return evaluateCluster(stage, endpoint, host, cluster);
@@ -206,7 +208,7 @@ final class JoinGateCheck {
      * cannot make its agent send the etcd password to an arbitrary address.
      */
     private static Optional<GateView> checkNotServingOtherCluster(HostState host, URI endpoint) {
- ClusterView currentCluster = host.observation().cluster();
+        ClusterView currentCluster = host.observation().cluster();
         Member local =
                 currentCluster.localMember().filter(currentCluster::isServing).orElse(null);
         MemberList list = currentCluster.members().orElse(null);

@@ -119,8 +119,8 @@ public final class JoinGates {
          */
         public ClusterView asJoinTarget(ClusterView cluster) {
             return cluster.with(copy -> copy.observations(cluster.observations().stream()
-                            .map(probe -> isLocalEtcd(probe, cluster) ? probe.withLiveness(Liveness.DEAD) : probe)
-                            .toList()));
+                    .map(probe -> isLocalEtcd(probe, cluster) ? probe.withLiveness(Liveness.DEAD) : probe)
+                    .toList()));
         }
 
         private boolean isLocalEtcd(MemberObservation probe, ClusterView cluster) {

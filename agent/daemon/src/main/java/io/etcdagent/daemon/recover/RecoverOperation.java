@@ -156,7 +156,9 @@ public final class RecoverOperation extends MemberReplacement {
                 && before.filter(UnitState::isAutoRestarting).isPresent();
         return hasLocalFailure(evaluation.gates())
                 && ((evaluation.observation().isInRestartLoop() && !betweenAttempts)
-                        || localEtcd.unit().findState()
+                        || localEtcd
+                                .unit()
+                                .findState()
                                 .filter(after -> !before.equals(Optional.of(after)))
                                 .isPresent());
     }

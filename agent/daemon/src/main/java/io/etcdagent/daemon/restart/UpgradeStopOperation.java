@@ -32,9 +32,7 @@ public final class UpgradeStopOperation extends StopOperation {
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
     private static final Step APPLY_SETTINGS = Step.at(
-                    Place.WHOLE_CLUSTER,
-                    "To restart the members after changing their settings",
-                    StartRollout.RESTART)
+                    Place.WHOLE_CLUSTER, "To restart the members after changing their settings", StartRollout.RESTART)
             .optional();
 
     private final UpgradeCheck check;

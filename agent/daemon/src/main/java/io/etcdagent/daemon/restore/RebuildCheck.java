@@ -162,9 +162,7 @@ public final class RebuildCheck {
                         corruption,
                         services.localEtcd().spelling()),
                 localState,
-                Stream.concat(
-                                cluster.allMembers().stream(),
-                                localData.members().stream())
+                Stream.concat(cluster.allMembers().stream(), localData.members().stream())
                         .toList());
     }
 

@@ -95,30 +95,31 @@ final class RolloutPlanner {
      * Starts the rollout if no other one is active and all gates pass. A retried request returns the rollout that the
      * first attempt started. A rollout that has nothing to do is returned as finished, and is not stored.
      */
-    Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key) throws RequestRefusedException, CoordinationException {
-            // Read first, so that the transaction fails if another rollout is started during the following reads.
-            long pointerRevision = store.pointerRevision();
-            Optional<Rollout> duplicate = findDuplicate(key);
-            if (duplicate.isPresent()) {
-                return duplicate.get();
+    Rollout start(LocalNode node, RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
+            throws RequestRefusedException, CoordinationException {
+        // Read first, so that the transaction fails if another rollout is started during the following reads.
+        long pointerRevision = store.pointerRevision();
+        Optional<Rollout> duplicate = findDuplicate(key);
+        if (duplicate.isPresent()) {
+            return duplicate.get();
+        }
+        ClusterView cluster = services.observer().observeCluster();
+        Rollout rollout = plan(node, request, requestedBy, key, cluster);
+        if (rollout.hasNothingToDo()) {
+            return rollout.end(RolloutState.SUCCEEDED, NOTHING_TO_DO, time.timestamp());
+        }
+        List<GateView> failedGates = List.of();
+        if (findActive(node).isEmpty()) {
+            failedGates = Gate.failed(checkGates(rollout, cluster));
+            Optional<Rollout> created =
+                    failedGates.isEmpty() ? store.create(rollout, pointerRevision) : Optional.empty();
+            if (created.isPresent()) {
+                return created.get();
             }
-            ClusterView cluster = services.observer().observeCluster();
-            Rollout rollout = plan(node, request, requestedBy, key, cluster);
-            if (rollout.hasNothingToDo()) {
-                return rollout.end(RolloutState.SUCCEEDED, NOTHING_TO_DO, time.timestamp());
-            }
-            List<GateView> failedGates = List.of();
-            if (findActive(node).isEmpty()) {
-                failedGates = Gate.failed(checkGates(rollout, cluster));
-                Optional<Rollout> created =
-                        failedGates.isEmpty() ? store.create(rollout, pointerRevision) : Optional.empty();
-                if (created.isPresent()) {
-                    return created.get();
-                }
-            }
-            // Another rollout may have been started meanwhile, by a retry of this request or by another caller.
-            duplicate = findDuplicate(key);
-            return duplicate.isPresent() ? duplicate.get() : joinOrRefuse(rollout, findActive(node), failedGates);
+        }
+        // Another rollout may have been started meanwhile, by a retry of this request or by another caller.
+        duplicate = findDuplicate(key);
+        return duplicate.isPresent() ? duplicate.get() : joinOrRefuse(rollout, findActive(node), failedGates);
     }
 
     /** Returns the active rollout if it does the same, as when the timers of several hosts fire together. */
@@ -144,7 +145,8 @@ final class RolloutPlanner {
     }
 
     /** Returns the rollout that would be started now, with the results of all gates. Does not store it. */
-    RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy) throws RequestRefusedException, CoordinationException {
+    RolloutView dryRun(LocalNode node, RolloutRequest request, String requestedBy)
+            throws RequestRefusedException, CoordinationException {
         ClusterView cluster = services.observer().observeCluster();
         Rollout plan = plan(node, request, requestedBy, Optional.empty(), cluster);
         if (plan.hasNothingToDo()) {
@@ -155,9 +157,9 @@ final class RolloutPlanner {
         String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
         Notice notice = Notice.of("Dry run: " + outcome + " Nothing was started.");
         boolean defragments = plan.view().kind() == RolloutKind.DEFRAGMENT
-                    && Gate.failed(gates).isEmpty();
-            return plan.asPlan(
-                    defragments ? notice.withDetails(survey.ask(plan.view()).describeMethods()) : notice, gates);
+                && Gate.failed(gates).isEmpty();
+        return plan.asPlan(
+                defragments ? notice.withDetails(survey.ask(plan.view()).describeMethods()) : notice, gates);
     }
 
     /** Refuses to resume a rolling restart that the preflight of a remaining member would pause again. */
@@ -180,7 +182,9 @@ final class RolloutPlanner {
             LocalNode node,
             RolloutRequest request,
             String requestedBy,
-            Optional<IdempotencyKey> key, ClusterView cluster) throws RequestRefusedException, CoordinationException {
+            Optional<IdempotencyKey> key,
+            ClusterView cluster)
+            throws RequestRefusedException, CoordinationException {
         RolloutKind kind = Objects.requireNonNullElse(request.kind(), RolloutKind.RESTART);
         List<Member> leftOut = request.members() == null ? findLearnersToLeaveOut(kind, cluster) : List.of();
         List<RolloutMemberView> members = planMembers(request, cluster, leftOut, time.timestamp());
@@ -230,11 +234,11 @@ final class RolloutPlanner {
             return learners;
         }
         List<String> missing = awaitAgents(
-                    learners.stream().map(learner -> learner.id().hex()).toList(),
-                    time.after(LEARNER_REGISTRATION_TIMEOUT));
-            return learners.stream()
-                    .filter(learner -> missing.contains(learner.id().hex()))
-                    .toList();
+                learners.stream().map(learner -> learner.id().hex()).toList(),
+                time.after(LEARNER_REGISTRATION_TIMEOUT));
+        return learners.stream()
+                .filter(learner -> missing.contains(learner.id().hex()))
+                .toList();
     }
 
     /** Returns the rollout that was started with the same idempotency key. */

@@ -95,8 +95,7 @@ public final class ClearAlarmOperation extends Operation {
         if (!diskSpaceFailures.isEmpty()) {
             Step raiseQuota = new SpacePlanner(initialCluster, quota)
                     .raiseQuota(localEtcd.spelling().supervisor());
-            Notice notice = noticeWithCount(
-                            "Some members may not have enough disk space to defragment.")
+            Notice notice = noticeWithCount("Some members may not have enough disk space to defragment.")
                     .withDetail("Free up disk space on those hosts, or raise the quota.")
                     .withNext(spell(raiseQuota.afterClause("To raise the quota")))
                     .withNext(spell(RETRY));
@@ -121,7 +120,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /** Returns the notice for a failure after the compaction. */
- private Notice noticeWithCount(String cause) {
+    private Notice noticeWithCount(String cause) {
         return notClearedNotice(cause)
                 .withDetail(defragmentedCount + (defragmentedCount == 1 ? " member was" : " members were")
                         + " defragmented.");
@@ -177,8 +176,7 @@ public final class ClearAlarmOperation extends Operation {
         GateInput input = collect();
         List<GateView> failedGates = failedGates(input);
         if (!failedGates.isEmpty()) {
-            throw retryableFailure(
-                    noticeWithCount("A gate failed during the operation."), failedGates);
+            throw retryableFailure(noticeWithCount("A gate failed during the operation."), failedGates);
         }
         return input.cluster();
     }
@@ -305,7 +303,7 @@ public final class ClearAlarmOperation extends Operation {
     // ---- defragment ----
 
     /** Defragments the voters one at a time. */
- private void defragmentAll() throws OperationAbortedException, InterruptedException {
+    private void defragmentAll() throws OperationAbortedException, InterruptedException {
         enterPhaseAfterCompaction(Phase.DEFRAGMENT, "checking which members to defragment");
         Set<MemberId> visited = new HashSet<>();
         while (true) {
@@ -323,8 +321,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /** Defragments one member, unless it is skipped. */
- private void defragment(MemberObservation observation)
-            throws OperationAbortedException, InterruptedException {
+    private void defragment(MemberObservation observation) throws OperationAbortedException, InterruptedException {
         String label = observation.member().label();
         EtcdConnection member =
                 services.connections().get(observation.endpoint().orElseThrow());
@@ -339,15 +336,14 @@ public final class ClearAlarmOperation extends Operation {
             ClusterView cluster = recheckGates();
             MemberObservation compactedMember = cluster.observation(
                             observation.member().id())
-                    .orElseThrow(() -> retryableFailure(
-                            noticeWithCount(label + " was removed from the cluster."), List.of()));
+                    .orElseThrow(() ->
+                            retryableFailure(noticeWithCount(label + " was removed from the cluster."), List.of()));
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);
             if (skipIfNeeded(compactedMember, diskSpace)) {
                 return;
             }
             if (sendingSnapshot) {
-                throw retryableFailure(
-                        noticeWithCount(label + " is sending a snapshot."), List.of());
+                throw retryableFailure(noticeWithCount(label + " is sending a snapshot."), List.of());
             }
             error = DefragmentOperation.defragment(member, label, status, run);
             awaitAllHealthy(label, error);
@@ -358,13 +354,12 @@ public final class ClearAlarmOperation extends Operation {
                     List.of());
         }
         if (error.isPresent() && sizeAfter >= sizeBefore) {
-            throw retryableFailure(
-                    noticeWithCount("Cannot defragment " + label + ": " + error.get()), List.of());
+            throw retryableFailure(noticeWithCount("Cannot defragment " + label + ": " + error.get()), List.of());
         }
         run.reportProgress(label + " is healthy again (" + FileSize.format(sizeBefore) + " before, "
                 + FileSize.format(sizeAfter) + " after)");
         defragmentedCount++;
- requireHeadroom(label, sizeBefore, sizeAfter);
+        requireHeadroom(label, sizeBefore, sizeAfter);
     }
 
     /**
@@ -443,14 +438,12 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /** Fails if too little space was freed, so that the remaining members are not made unavailable needlessly. */
-    private void requireHeadroom(String label, long sizeBefore, long sizeAfter)
-            throws OperationAbortedException {
+    private void requireHeadroom(String label, long sizeBefore, long sizeAfter) throws OperationAbortedException {
         // The file that has raised the alarm is about as large as an unknown quota.
         Quota limit = quota.orElse(new Quota(sizeBefore));
         if (limit.lacksRoomAt(sizeAfter)) {
-            Notice notice = noticeWithCount(
-                            label + " still uses " + FileSize.format(sizeAfter) + " of " + limit.describe()
-                                    + " after defragmentation.")
+            Notice notice = noticeWithCount(label + " still uses " + FileSize.format(sizeAfter) + " of "
+                            + limit.describe() + " after defragmentation.")
                     .withNext(spell(Steps.SHOW_SPACE));
             List<Step> steps = new SpacePlanner(collect().cluster(), quota)
                     .makeRoom(

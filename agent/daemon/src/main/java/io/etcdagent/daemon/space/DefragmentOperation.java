@@ -86,11 +86,11 @@ public final class DefragmentOperation extends Operation {
 
     @Override
     protected OperationResult dryRun() throws InterruptedException {
-            OperationResult result = super.dryRun();
-            return result.state() == OperationState.SUCCEEDED
-                    ? result.withDetail(offline.choose(GateStage.withoutLock(run))
-                            .describe(run.node().memberName()))
-                    : result;
+        OperationResult result = super.dryRun();
+        return result.state() == OperationState.SUCCEEDED
+                ? result.withDetail(offline.choose(GateStage.withoutLock(run))
+                        .describe(run.node().memberName()))
+                : result;
     }
 
     /** Returns the result if the member is skipped or refused. One that does not respond is neither, so that the gates say what is wrong. */

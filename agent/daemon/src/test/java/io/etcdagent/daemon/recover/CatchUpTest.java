@@ -94,6 +94,7 @@ class CatchUpTest {
 
     private static MemberObservation withStatusFrom(MemberObservation target, MemberObservation responder) {
         Optional<MemberStatus> status = responder.status();
-        return Observations.observationOf(target.member(), target.endpoint(), status, Optional.empty(), Optional.empty());
+        return Observations.observationOf(
+                target.member(), target.endpoint(), status, Optional.empty(), Optional.empty());
     }
 }

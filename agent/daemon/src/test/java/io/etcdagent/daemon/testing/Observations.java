@@ -65,8 +65,14 @@ public final class Observations {
     }
 
     /** Creates an observation whose liveness is derived from the status alone. */
-    public static MemberObservation observationOf(Member member, Optional<URI> endpoint, Optional<MemberStatus> status, Optional<String> readFailure, Optional<String> statusFailure) {
+    public static MemberObservation observationOf(
+            Member member,
+            Optional<URI> endpoint,
+            Optional<MemberStatus> status,
+            Optional<String> readFailure,
+            Optional<String> statusFailure) {
         Liveness liveness = status.isPresent() ? Liveness.ALIVE : Liveness.UNKNOWN;
-        return new MemberObservation(member, endpoint, status, readFailure, statusFailure, liveness, Optional.empty(), false);
+        return new MemberObservation(
+                member, endpoint, status, readFailure, statusFailure, liveness, Optional.empty(), false);
     }
 }

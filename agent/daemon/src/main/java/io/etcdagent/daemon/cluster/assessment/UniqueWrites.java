@@ -42,10 +42,7 @@ public record UniqueWrites(Level level, String evidence) {
 
         /** Returns the highest position among the serving voters, or 0. Any other member may have diverged. */
         private long max(ToLongFunction<MemberStatus> position) {
-            return view.servingStatuses()
-                    .mapToLong(position)
-                    .max()
-                    .orElse(0);
+            return view.servingStatuses().mapToLong(position).max().orElse(0);
         }
     }
 

@@ -140,10 +140,7 @@ public final class RecentEvents {
 
     /** Returns the highest term of a serving voter, or 0. A member that is cut off raises its term to no effect. */
     private static long leaderTerm(ClusterView view) {
-        return view.servingStatuses()
-                .mapToLong(MemberStatus::raftTerm)
-                .max()
-                .orElse(0);
+        return view.servingStatuses().mapToLong(MemberStatus::raftTerm).max().orElse(0);
     }
 
     private List<Finding> findings(long now) {

@@ -189,7 +189,8 @@ public final class ConnectionProbe {
                         .toList(),
                 cluster);
         silent = targets.stream().filter(target -> isSilent(target, cluster)).collect(Collectors.toSet());
-        List<MemberObservation> members = cluster.observations().stream().map(this::applyClientFailure).toList();
+        List<MemberObservation> members =
+                cluster.observations().stream().map(this::applyClientFailure).toList();
         return cluster.with(copy -> copy.observations(members))
                 .withFindings(Finding.merge(targets.stream()
                         .filter(target -> target.peerPort() || !cluster.isLocal(target.member()))
@@ -367,8 +368,7 @@ public final class ConnectionProbe {
     private static URI url(Target target, ClusterView cluster) {
         return target.peerPort()
                 ? target.member().peerUrls().get(0)
-                : cluster.endpoint(target.member().id())
-                        .orElseThrow();
+                : cluster.endpoint(target.member().id()).orElseThrow();
     }
 
     private int countUnanswered(Target target, ClusterView cluster) {

@@ -153,13 +153,17 @@ public final class LinkProbe {
 
     private void refresh(Map<MemberId, URI> followers, boolean onDemand) throws InterruptedException {
         long now = time.nanos();
-        List<MemberId> due = followers.keySet().stream().filter(id -> !scrapes.containsKey(id) || !scrapes.get(id).isCurrent(now, onDemand)).toList();
+        List<MemberId> due = followers.keySet().stream()
+                .filter(id -> !scrapes.containsKey(id) || !scrapes.get(id).isCurrent(now, onDemand))
+                .toList();
         Map<MemberId, EtcdMetrics> results = ParallelCalls.run(executor, TIMEOUT, due, id -> {
             URI endpoint = Objects.requireNonNull(followers.get(id));
-            return () -> EtcdMetrics.parse(http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::containsKey);
+            return () -> EtcdMetrics.parse(
+                    http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::containsKey);
         });
         for (MemberId id : due) {
-            Map<MemberId, InactivePeer> known = scrapes.containsKey(id) ? scrapes.get(id).inactivePeers() : Map.of();
+            Map<MemberId, InactivePeer> known =
+                    scrapes.containsKey(id) ? scrapes.get(id).inactivePeers() : Map.of();
             EtcdMetrics metrics = results.get(id);
             scrapes.put(id, metrics == null ? new Scrape(now, false, known) : toScrape(metrics, known));
         }

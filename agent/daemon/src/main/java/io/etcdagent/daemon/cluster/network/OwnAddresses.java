@@ -49,7 +49,8 @@ public final class OwnAddresses {
     public ClusterView apply(HealthObservation observation) {
         ClusterView view = observation.cluster();
         Member local = view.localMember().orElse(null);
-        EtcdSettings config = host.settings().current()
+        EtcdSettings config = host.settings()
+                .current()
                 .map(LocalMember::settings)
                 .filter(EtcdSettings::isCertain)
                 .orElse(null);
@@ -110,7 +111,11 @@ public final class OwnAddresses {
 
     private boolean fails(URI url, Member local, ClusterView view) {
         try {
-            return !host.connections().get(url).status(PeerDialer.TIMEOUT).memberId().equals(local.id());
+            return !host.connections()
+                    .get(url)
+                    .status(PeerDialer.TIMEOUT)
+                    .memberId()
+                    .equals(local.id());
         } catch (EtcdException e) {
             return e.kind() != EtcdException.Kind.PERMISSION_DENIED
                     && (host.network().isSameForAllHosts(url) || isRefusingOthers(local, view));

@@ -118,7 +118,8 @@ public final class PeerDialer {
             // handshake.
             EtcdHttp.ProbeResponse response = client().http().probe(url, "/raft/probing", padding, TIMEOUT);
             if (response.status() == 400 || response.status() == 404) {
-                return Optional.of(Finding.ofConnection(Symptom.NOT_A_PEER_PORT, local, peer, url, /* client= */ false));
+                return Optional.of(
+                        Finding.ofConnection(Symptom.NOT_A_PEER_PORT, local, peer, url, /* client= */ false));
             }
             long roundTripMillis = response.roundTrip().toMillis();
             if (roundTripMillis > maxRoundTripMillis() && !peer.equals(local)) {

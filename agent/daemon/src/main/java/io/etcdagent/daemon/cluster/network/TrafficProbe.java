@@ -114,10 +114,12 @@ public final class TrafficProbe {
 
     /** Returns from whom each voter has received anything since the last call. Omits a voter unless both reads have succeeded. */
     private Map<MemberId, Set<MemberId>> readSenders(List<MemberObservation> voters) throws InterruptedException {
-        List<MemberObservation> responding = voters.stream().filter(voter -> voter.status().isPresent()).toList();
+        List<MemberObservation> responding =
+                voters.stream().filter(voter -> voter.status().isPresent()).toList();
         Map<MemberId, Map<MemberId, String>> earlier = counters;
         counters = new HashMap<>();
-        ParallelCalls.run(executor, TIMEOUT, responding, voter -> () -> readCounters(voter)).forEach((voter, values) -> counters.put(voter.member().id(), values));
+        ParallelCalls.run(executor, TIMEOUT, responding, voter -> () -> readCounters(voter))
+                .forEach((voter, values) -> counters.put(voter.member().id(), values));
         Map<MemberId, Set<MemberId>> senders = new HashMap<>();
         counters.forEach((id, current) -> {
             if (earlier.containsKey(id)) {

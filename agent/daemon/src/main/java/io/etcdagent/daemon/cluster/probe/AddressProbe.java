@@ -59,6 +59,7 @@ public final class AddressProbe {
     }
 
     private boolean isTrue(Callable<Boolean> check) throws InterruptedException {
-        return ParallelCalls.run(executor, TIMEOUT, List.of("an address"), subject -> check).containsValue(true);
+        return ParallelCalls.run(executor, TIMEOUT, List.of("an address"), subject -> check)
+                .containsValue(true);
     }
 }

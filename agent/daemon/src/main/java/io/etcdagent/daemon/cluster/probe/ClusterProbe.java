@@ -274,7 +274,11 @@ public final class ClusterProbe {
 
     /** Returns the previous view with new statuses, or empty if a status is missing or has changed. */
     private Optional<ClusterView> refreshStatuses(ClusterView previous) throws InterruptedException {
-        Map<MemberObservation, MemberStatus> statuses = ParallelCalls.run(executor, PROBE_TIMEOUT, previous.observations(), member -> () -> connections.get(member.endpoint().orElseThrow()).status(CALL_TIMEOUT));
+        Map<MemberObservation, MemberStatus> statuses = ParallelCalls.run(
+                executor,
+                PROBE_TIMEOUT,
+                previous.observations(),
+                member -> () -> connections.get(member.endpoint().orElseThrow()).status(CALL_TIMEOUT));
         List<MemberObservation> refreshed = new ArrayList<>();
         for (MemberObservation observation : previous.observations()) {
             MemberStatus status = statuses.get(observation);
@@ -285,9 +289,8 @@ public final class ClusterProbe {
             refreshed.add(observation.withStatus(status));
         }
         previous.members().ifPresent(cache::updateList);
-        return Optional.of(previous.with(copy -> copy.observations(refreshed)
-                .observedAtNanos(time.nanos())
-                .dataLoss(findDataLoss(previous.members()))));
+        return Optional.of(previous.with(copy ->
+                copy.observations(refreshed).observedAtNanos(time.nanos()).dataLoss(findDataLoss(previous.members()))));
     }
 
     private DataLoss findDataLoss(Optional<MemberList> list) {
@@ -516,12 +519,16 @@ public final class ClusterProbe {
         List<MemberObservation> unreachable = observations.stream()
                 .filter(observation -> observation.liveness() == Liveness.UNKNOWN)
                 .toList();
-        Map<MemberObservation, Liveness> results = ParallelCalls.run(executor, deadline.remaining(), unreachable, observation -> {
-            ProbeTarget target = targets.apply(observation.member());
-            Set<URI> misdirected = target.findResponse(responses).misdirected();
-            List<URI> urls = Stream.concat(observation.member().peerUrls().stream(), target.endpoints().stream()).filter(url -> !misdirected.contains(url)).toList();
-            return () -> probeLiveness(urls, deadline);
-        });
+        Map<MemberObservation, Liveness> results =
+                ParallelCalls.run(executor, deadline.remaining(), unreachable, observation -> {
+                    ProbeTarget target = targets.apply(observation.member());
+                    Set<URI> misdirected = target.findResponse(responses).misdirected();
+                    List<URI> urls = Stream.concat(
+                                    observation.member().peerUrls().stream(), target.endpoints().stream())
+                            .filter(url -> !misdirected.contains(url))
+                            .toList();
+                    return () -> probeLiveness(urls, deadline);
+                });
         observations.replaceAll(member -> member.withLiveness(results.getOrDefault(member, member.liveness())));
     }
 
@@ -660,7 +667,9 @@ public final class ClusterProbe {
         if (local == null) {
             return Optional.empty();
         }
-        return ParallelCalls.run(executor, CALL_TIMEOUT, List.of(localEndpoint), url -> () -> storedMembers.read(local, url)).getOrDefault(localEndpoint, Optional.empty());
+        return ParallelCalls.run(
+                        executor, CALL_TIMEOUT, List.of(localEndpoint), url -> () -> storedMembers.read(local, url))
+                .getOrDefault(localEndpoint, Optional.empty());
     }
 
     private static boolean isSilent(Map<ProbeTarget, ProbeResponse> responses) {

@@ -151,7 +151,8 @@ public record EtcdMetrics(
                         optional(samples, "etcd_server_quota_backend_bytes").orElse(0)),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
-                        || sum(samples, "grpc_server_started_total") > sum(samples, "grpc_server_handled_total", "\"Snapshot\""),
+                        || sum(samples, "grpc_server_started_total")
+                                > sum(samples, "grpc_server_handled_total", "\"Snapshot\""),
                 new Load(
                         sum(samples, "etcd_server_slow_apply_total"),
                         sum(samples, "process_cpu_seconds_total"),
@@ -192,7 +193,11 @@ public record EtcdMetrics(
     }
 
     private static double sum(Map<String, Double> samples, String name, String label) {
-        return samples.entrySet().stream().filter(sample -> sample.getKey().startsWith(name) && sample.getKey().contains(label)).mapToDouble(Map.Entry::getValue).sum();
+        return samples.entrySet().stream()
+                .filter(sample ->
+                        sample.getKey().startsWith(name) && sample.getKey().contains(label))
+                .mapToDouble(Map.Entry::getValue)
+                .sum();
     }
 
     private static Histogram histogram(Map<String, Double> samples, String name) throws IOException {

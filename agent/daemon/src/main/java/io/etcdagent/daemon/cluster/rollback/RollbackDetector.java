@@ -678,8 +678,8 @@ public final class RollbackDetector implements AutoCloseable {
      */
     private Optional<Loss> readPosition(Member member, ClusterView view) {
         try {
-            EtcdConnection connection = connections.get(view.endpoint(member.id())
-                    .orElseThrow());
+            EtcdConnection connection =
+                    connections.get(view.endpoint(member.id()).orElseThrow());
             connection.linearizableRead(CALL_TIMEOUT);
             return Optional.of(connection.status(CALL_TIMEOUT))
                     .filter(status -> status.memberId().equals(member.id())

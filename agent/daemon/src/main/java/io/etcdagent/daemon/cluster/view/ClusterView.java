@@ -198,7 +198,15 @@ public record ClusterView(
         }
 
         public MemberObservation withStatus(MemberStatus newStatus) {
-            return new MemberObservation(member, endpoint, Optional.of(newStatus), readFailure, statusFailure, liveness, tlsFailure, rejectsAgent);
+            return new MemberObservation(
+                    member,
+                    endpoint,
+                    Optional.of(newStatus),
+                    readFailure,
+                    statusFailure,
+                    liveness,
+                    tlsFailure,
+                    rejectsAgent);
         }
 
         public MemberObservation withReadFailure(String reason) {
@@ -309,7 +317,8 @@ public record ClusterView(
     }
 
     public ClusterView withFindings(List<Finding> additional) {
-        List<Finding> all = Stream.concat(findings.stream(), additional.stream()).toList();
+        List<Finding> all =
+                Stream.concat(findings.stream(), additional.stream()).toList();
         return additional.isEmpty() ? this : with(copy -> copy.findings(all));
     }
 
@@ -525,7 +534,8 @@ public record ClusterView(
      * established connections.
      */
     public boolean isMajorityFailingTls() {
-        long failingVoters = observations.stream().filter(peer -> peer.tlsFailure().isPresent() && !peer.member().learner())
+        long failingVoters = observations.stream()
+                .filter(peer -> peer.tlsFailure().isPresent() && !peer.member().learner())
                 .count();
         return members.isPresent() && failingVoters >= members.get().quorum();
     }
@@ -792,9 +802,14 @@ public record ClusterView(
         List<Finding> clientFailures = Finding.merge(observations.stream().flatMap(peer -> {
             List<MemberId> peers = List.of(peer.member().id());
             Detail port = new Detail.Port(peer.endpoint().map(UrlHost::port).orElse(0), /* client= */ true);
-            return peer.tlsFailure().stream().map(failure -> Finding.of(Symptom.of(failure), local, peers, port).from(Finding.Source.CLIENT));
+            return peer.tlsFailure().stream()
+                    .map(failure ->
+                            Finding.of(Symptom.of(failure), local, peers, port).from(Finding.Source.CLIENT));
         }));
-        return Stream.concat(clientFailures.stream(), findings.stream().filter(finding -> !finding.source().clientPort())).toList();
+        return Stream.concat(
+                        clientFailures.stream(),
+                        findings.stream().filter(finding -> !finding.source().clientPort()))
+                .toList();
     }
 
     /** Completes the findings, and puts them in the order of their {@link Rank}. */
@@ -802,7 +817,9 @@ public record ClusterView(
         ClusterViewBuilder copy = ClusterViewBuilder.builder(this);
         ClusterView unranked = copy.findings(allFindings()).build();
         Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
-        List<Finding> ranked = unranked.findings().stream().sorted(byRank.thenComparing(Finding::symptom)).toList();
+        List<Finding> ranked = unranked.findings().stream()
+                .sorted(byRank.thenComparing(Finding::symptom))
+                .toList();
         return copy.findings(ranked).build();
     }
 

@@ -73,7 +73,11 @@ public record HealthObservation(
 
     /** Describes the state of the unit with its restarts, in a sentence without a final period. */
     public String describeUnit(String name) {
-        return unit.map(state -> state.describe(name) + state.describeRestarts(isInRestartLoop()).map("; "::concat).orElse("")).orElseGet(() -> "Cannot read the state of " + name + ": " + unitFailureMessage());
+        return unit.map(state -> state.describe(name)
+                        + state.describeRestarts(isInRestartLoop())
+                                .map("; "::concat)
+                                .orElse(""))
+                .orElseGet(() -> "Cannot read the state of " + name + ": " + unitFailureMessage());
     }
 
     /** Returns why the unit's state could not be read. */

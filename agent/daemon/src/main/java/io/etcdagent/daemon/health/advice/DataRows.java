@@ -101,8 +101,7 @@ final class DataRows extends Rows {
                 || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, accept).or(keepLocalWrites());
         }
-        List<Member> down =
-                otherVoters(voter -> !target.isServing(voter));
+        List<Member> down = otherVoters(voter -> !target.isServing(voter));
         return down.isEmpty()
                 ? Plan.of(RepairAction.ACCEPT_ROLLBACK, accept)
                 : askHosts("To see whether the missing writes still exist", down)

@@ -334,10 +334,8 @@ record DiskEvidence(
         if (cluster.servingVoters().isEmpty() || walEndsAtLoggedIndex(evidence).isMet()) {
             return Optional.empty();
         }
-        long maxTerm = cluster.statuses()
-                .mapToLong(MemberStatus::raftTerm)
-                .max()
-                .orElse(0);
+        long maxTerm =
+                cluster.statuses().mapToLong(MemberStatus::raftTerm).max().orElse(0);
         Mark position = new Mark(maxTerm, cluster.maxCommitIndex(), "");
         return rollbackClaim(evidence).filter(claim -> position.isMissingEntriesOf(claim.mark()));
     }

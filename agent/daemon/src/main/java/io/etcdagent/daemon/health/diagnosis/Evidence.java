@@ -193,8 +193,9 @@ record Evidence(
     /** Returns how initial-cluster differs from the member list, as clauses. Empty unless both are known. */
     private String describeInitialClusterDifference() {
         List<URI> configured = initialClusterUrls();
-        List<URI> listed =
-                cluster().allMembers().stream().flatMap(member -> member.peerUrls().stream()).toList();
+        List<URI> listed = cluster().allMembers().stream()
+                .flatMap(member -> member.peerUrls().stream())
+                .toList();
         return configured.isEmpty() || listed.isEmpty()
                 ? ""
                 : describeSurplus("the setting", configured, listed) + describeSurplus("the list", listed, configured);
@@ -482,11 +483,14 @@ record Evidence(
     }
 
     ConditionResult unitStopped() {
-        return evaluateUnit(state -> state.activeState() == ActiveState.INACTIVE && state.result() == ServiceResult.SUCCESS);
+        return evaluateUnit(
+                state -> state.activeState() == ActiveState.INACTIVE && state.result() == ServiceResult.SUCCESS);
     }
 
     ConditionResult restartInProgress() {
-        return ConditionResult.of(lastOperation.filter(LastOperation::isBetweenStopAndStart).isPresent(), "This agent is restarting etcd.");
+        return ConditionResult.of(
+                lastOperation.filter(LastOperation::isBetweenStopAndStart).isPresent(),
+                "This agent is restarting etcd.");
     }
 
     ConditionResult unitKilled() {

@@ -92,8 +92,7 @@ final class FailureCatalog {
                     .provenBy(Evidence::stoppedForMaintenance)
                     .describe("{member} was stopped for maintenance by this agent.")
                     .explain("The member stays down until an operator starts it.")
-                    .build(
-                            "Do not start {unit} with systemctl, because the disruption record would remain."),
+                    .build("Do not start {unit} with systemctl, because the disruption record would remain."),
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))
                     .describe("{unit} is masked and cannot be started.")
@@ -171,8 +170,7 @@ final class FailureCatalog {
                     .kind(UNIT_STATE)
                     .provenBy(ExitEvidence::changedSinceExit)
                     .describe("{member} is down, and its settings or files have changed since etcd last exited.")
-                    .build(
-                            "Do not replace the member based on errors that were logged before the change."),
+                    .build("Do not replace the member based on errors that were logged before the change."),
 
             // Data and disk
             failure(DiagnosisId.CLONED_HOST, FATAL)
@@ -313,8 +311,7 @@ final class FailureCatalog {
                     .nextStep(
                             "Find the process and stop it",
                             evidence -> new Shell("fuser -v " + ShellWords.quote(evidence.databaseFile())))
-                    .build(
-                            "Do not move or delete the file: the lock is released when the process exits."),
+                    .build("Do not move or delete the file: the lock is released when the process exits."),
             failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
                     .logPatterns("freepages: failed to get all reachable pages")
                     .logPatterns("page \\d+ already freed")
@@ -346,12 +343,34 @@ final class FailureCatalog {
                             "Do not start it unless its hash matched theirs: it would serve its own data.",
                             OPERATOR_DECISION),
             // Binary, settings and addresses
-            statedError(DiagnosisId.PORT_IN_USE, "bind: address already in use", "Stop the process that has the port, or change etcd's listen URLs. To find it", new Shell("ss -ltnp")),
-    statedError(DiagnosisId.ADDRESS_NOT_AVAILABLE, "bind: cannot assign requested address|listen tcp[^\"]*no such host", "Restore the address, or correct etcd's settings. To list the host's addresses", new Shell("ip -br address")),
-    statedError(DiagnosisId.TLS_FILES, "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission denied)" + "|tls: private key does not match public key|tls: failed to find any PEM data" + "|PEM inputs may have been switched|could not get certs", "Correct the certificate, key or CA file, or make it readable by etcd's user", Control.SETTINGS),
-    statedError(DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER, "couldn't find local name \"\" in the initial cluster configuration", "Correct ETCD_NAME or ETCD_INITIAL_CLUSTER", Control.SETTINGS),
-    statedError(DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER, "--initial-[a-z-]+ has .* but missing from --initial-[a-z-]+|failed to resolve .* to match --initial-cluster", "Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER", Control.SETTINGS),
-    failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
+            statedError(
+                    DiagnosisId.PORT_IN_USE,
+                    "bind: address already in use",
+                    "Stop the process that has the port, or change etcd's listen URLs. To find it",
+                    new Shell("ss -ltnp")),
+            statedError(
+                    DiagnosisId.ADDRESS_NOT_AVAILABLE,
+                    "bind: cannot assign requested address|listen tcp[^\"]*no such host",
+                    "Restore the address, or correct etcd's settings. To list the host's addresses",
+                    new Shell("ip -br address")),
+            statedError(
+                    DiagnosisId.TLS_FILES,
+                    "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission denied)"
+                            + "|tls: private key does not match public key|tls: failed to find any PEM data"
+                            + "|PEM inputs may have been switched|could not get certs",
+                    "Correct the certificate, key or CA file, or make it readable by etcd's user",
+                    Control.SETTINGS),
+            statedError(
+                    DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER,
+                    "couldn't find local name \"\" in the initial cluster configuration",
+                    "Correct ETCD_NAME or ETCD_INITIAL_CLUSTER",
+                    Control.SETTINGS),
+            statedError(
+                    DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER,
+                    "--initial-[a-z-]+ has .* but missing from --initial-[a-z-]+|failed to resolve .* to match --initial-cluster",
+                    "Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER",
+                    Control.SETTINGS),
+            failure(DiagnosisId.NO_CERTIFICATE_FOR_HTTPS, FATAL)
                     .kind(EXIT)
                     .provenBy(ExitEvidence::exitedBeforeOpeningData, ExitEvidence::httpsWithoutCertificate)
                     .describe("{member} is configured to listen on an HTTPS URL but has no certificate for it.")
@@ -511,8 +530,7 @@ final class FailureCatalog {
                     .logPatterns("stepped down to follower since quorum is not active")
                     .definedBy(Evidence::noQuorum)
                     .describe(Quorum.UNREACHABLE.describe())
-                    .build(
-                            "Do not use --force-new-cluster, wipe a member, or start one that has no data."),
+                    .build("Do not use --force-new-cluster, wipe a member, or start one that has no data."),
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
                     .unless(ClusterEvidence::serverTlsFault, Evidence::tlsFilesUnusable)
@@ -521,8 +539,7 @@ final class FailureCatalog {
                             "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CERT and ETCD_AGENT_KEY, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
                             ControlAgent.CHECK_CONFIG)
                     .nextStep(ClusterEvidence::tlsRemedy)
-                    .build(
-                            "Do not replace or rebuild anything until the agent can query the members."),
+                    .build("Do not replace or rebuild anything until the agent can query the members."),
             failure(DiagnosisId.CORRUPT, BLOCKING)
                     .logPatterns("etcdserver: corrupt cluster")
                     .logPatterns("alarm CORRUPT raised", "alarm raised.*CORRUPT")
@@ -624,7 +641,12 @@ final class FailureCatalog {
 
     /** Returns the entry for an error in etcd's settings whose log line says it all, in the words that the other hosts use for it. */
     private static Failure statedError(DiagnosisId id, String regex, String fix, Action check) {
-        return failure(id, FATAL).logPatterns(regex).describe("{member} is down because " + Finding.describeCause(id) + "{error}.").nextStep(fix, check).thenRetry().build("Do not wipe or replace the member, or disable TLS, to work around this.");
+        return failure(id, FATAL)
+                .logPatterns(regex)
+                .describe("{member} is down because " + Finding.describeCause(id) + "{error}.")
+                .nextStep(fix, check)
+                .thenRetry()
+                .build("Do not wipe or replace the member, or disable TLS, to work around this.");
     }
 
     /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
@@ -814,7 +836,11 @@ final class FailureCatalog {
                         new Shell("df -h; df -i")));
             case TOO_MANY_FILES, FILE_TOO_LARGE, NO_MEMORY, NO_THREADS ->
                 List.of(Step.here("Raise that limit for etcd", Control.SETTINGS));
-            case NOT_A_DIRECTORY -> directory.map(path -> List.of(Step.here("Correct the path. To see its parts", new Shell("namei -l " + path)))).orElse(otherwise);
+            case NOT_A_DIRECTORY ->
+                directory
+                        .map(path ->
+                                List.of(Step.here("Correct the path. To see its parts", new Shell("namei -l " + path))))
+                        .orElse(otherwise);
             default -> otherwise;
         };
     }

@@ -298,8 +298,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
      */
     private static boolean supports(Concern warning, Concern cause, ClusterView view) {
         if (warning.has(Symptom.UNLISTED)) {
-            return view.allMembers().stream()
-                    .anyMatch(member -> cause.isAbout(member) && !member.isStarted());
+            return view.allMembers().stream().anyMatch(member -> cause.isAbout(member) && !member.isStarted());
         }
         boolean rejects = warning.has(Symptom.REJECTS_CONNECTIONS);
         if ((rejects || warning.has(Symptom.REPEATED_WARNING))

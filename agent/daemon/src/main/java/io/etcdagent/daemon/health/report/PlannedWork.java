@@ -105,7 +105,8 @@ public final class PlannedWork {
     /** Says what has become of the member. The record says only what was intended. */
     private static String describeState(Disruption record, Optional<Member> member, ClusterView view) {
         if (!record.isCompletedStop()) {
-            boolean back = record.kind() == OperationKind.RESTART && member.filter(view::isServing).isPresent();
+            boolean back = record.kind() == OperationKind.RESTART
+                    && member.filter(view::isServing).isPresent();
             return back ? "is restarting" : record.describeState();
         }
         if (member.filter(found -> view.liveness(found) == Liveness.ALIVE).isPresent()) {

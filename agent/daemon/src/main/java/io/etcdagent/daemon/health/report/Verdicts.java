@@ -103,7 +103,9 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
      * unavailable. An expired server certificate and a CA that etcd has not loaded shut out every new client.
      */
     private static Verdict verdictWithoutResponse(ClusterView view) {
-        boolean serverFault = view.observations().stream().flatMap(member -> member.tlsFailure().stream()).anyMatch(failure -> failure == TlsFailure.SERVER_EXPIRED || failure == TlsFailure.STALE_CA);
+        boolean serverFault = view.observations().stream()
+                .flatMap(member -> member.tlsFailure().stream())
+                .anyMatch(failure -> failure == TlsFailure.SERVER_EXPIRED || failure == TlsFailure.STALE_CA);
         return view.quorum() == Quorum.UNKNOWN && !serverFault && !ProbeConcerns.lacksQuorum(view)
                 ? Verdict.UNKNOWN
                 : Verdict.UNAVAILABLE;

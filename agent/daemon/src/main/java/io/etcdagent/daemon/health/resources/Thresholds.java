@@ -342,7 +342,10 @@ public record Thresholds(
     }
 
     private CheckView openFiles() throws NoResultException {
-        ProcessStats etcd = requireMeasurement().process().orElseThrow(() -> new NoResultException("the last measurement found no etcd process of the agent's user"));
+        ProcessStats etcd = requireMeasurement()
+                .process()
+                .orElseThrow(
+                        () -> new NoResultException("the last measurement found no etcd process of the agent's user"));
         long maxFiles = Math.max(1, etcd.maxOpenFiles() - RESERVED_FILE_DESCRIPTORS);
         double usedPercent = 100.0 * etcd.openFiles() / maxFiles;
         return evaluate(

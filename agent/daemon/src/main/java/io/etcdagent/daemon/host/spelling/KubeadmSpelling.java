@@ -71,8 +71,7 @@ public record KubeadmSpelling(String host) implements Spelling {
                 case DEFRAGMENT, CLEAR_ALARM, REMOVE -> Optional.empty();
             };
         }
-        boolean restartsMembers =
-                action instanceof StartRollout && action != StartRollout.DEFRAGMENT;
+        boolean restartsMembers = action instanceof StartRollout && action != StartRollout.DEFRAGMENT;
         return restartsMembers || action == Control.DISABLE ? Optional.of(Guides.KUBEADM) : Optional.empty();
     }
 

@@ -560,8 +560,7 @@ public final class Operations implements AutoCloseable {
             boolean inSequence = isFollowedInPlan(request);
             OperationResult result = runOperation(operation);
             if (inSequence && result.state() == OperationState.SUCCEEDED) {
-                result = result.withNotice(
-                        result.notice().withoutSteps());
+                result = result.withNotice(result.notice().withoutSteps());
             }
             nextResume = result.unfinished() && request.kind().changesMembership() ? time.after(RESUME_DELAY) : null;
             if (operation.run.checkpoint().holdDownReason() != null) {

@@ -244,9 +244,8 @@ public final class StartGates {
 
     /** Detects force-new-cluster, which keeps the member and cluster IDs but drops all other members. */
     private GateResult sameMembers(ClusterView cluster) {
-        Set<MemberId> currentMembers = cluster.allMembers().stream()
-                .map(Member::id)
-                .collect(Collectors.toSet());
+        Set<MemberId> currentMembers =
+                cluster.allMembers().stream().map(Member::id).collect(Collectors.toSet());
         if (expectation.members().equals(currentMembers)) {
             return pass("The membership is unchanged.");
         }

@@ -102,9 +102,10 @@ final class CertificateCheck {
                     && !peerAuthorities.isEmpty()
                     && !client.get().first().orElseThrow().clientAuthentication()) {
                 findings.add(invalidCertificate(
-                                "The peer certificate " + client.get().file()
-                                        + " lacks the extended key usage clientAuth, so the other members would reject it.",
-                                RENEW_REMEDY, client.get().file()));
+                        "The peer certificate " + client.get().file()
+                                + " lacks the extended key usage clientAuth, so the other members would reject it.",
+                        RENEW_REMEDY,
+                        client.get().file()));
             }
         }
         return findings;
@@ -115,9 +116,10 @@ final class CertificateCheck {
         CertificateInfo info = certificate.first().orElseThrow();
         if (!info.serverAuthentication()) {
             findings.add(invalidCertificate(
-                            "The peer certificate " + certificate.file()
-                                    + " lacks the extended key usage serverAuth, so the other members would reject it.",
-                            RENEW_REMEDY, certificate.file()));
+                    "The peer certificate " + certificate.file()
+                            + " lacks the extended key usage serverAuth, so the other members would reject it.",
+                    RENEW_REMEDY,
+                    certificate.file()));
         }
         // With DNS discovery, the members verify the domain instead of the peer URL's host.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
@@ -128,7 +130,8 @@ final class CertificateCheck {
                 findings.add(invalidCertificate(
                                 "The peer certificate " + certificate.file() + " is valid for " + info.hosts()
                                         + " but not for the peer URL " + url + ".",
-                                "Reissue it with " + UrlHost.of(url) + " as a subject alternative name", certificate.file())
+                                "Reissue it with " + UrlHost.of(url) + " as a subject alternative name",
+                                certificate.file())
                         .concerning(List.of("initial-advertise-peer-urls")));
             }
         }
@@ -155,16 +158,19 @@ final class CertificateCheck {
             boolean trusted = authorities.isEmpty() || isTrusted(chain, authorities, now);
             if (info.isPresent() && !isValid(info.get(), now)) {
                 findings.add(invalidCertificate(
-                                "The certificate " + path.get() + " is only valid from "
-                                        + info.get().notBefore() + " to "
-                                        + info.get().notAfter() + ".",
-                                RENEW_REMEDY, path.get()));
+                        "The certificate " + path.get() + " is only valid from "
+                                + info.get().notBefore() + " to "
+                                + info.get().notAfter() + ".",
+                        RENEW_REMEDY,
+                        path.get()));
             } else if (!trusted) {
                 findings.add(invalidCertificate(
-                                "The certificate " + path.get() + " does not chain to a valid CA in "
-                                        + authorities.get(0) + ".",
-                                "If " + authorities.get(0)
-                                        + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA", path.get(), authorities.get(0)));
+                        "The certificate " + path.get() + " does not chain to a valid CA in " + authorities.get(0)
+                                + ".",
+                        "If " + authorities.get(0)
+                                + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA",
+                        path.get(),
+                        authorities.get(0)));
             }
             return info.map(ignored -> certificate);
         } catch (TlsFilesException e) {

@@ -365,7 +365,10 @@ public final class DataCheck {
         LocalData local = LocalData.read(directory);
         if (local.isForeignTo(cluster)) {
             ClusterId expected = cluster.members().orElseThrow().clusterId();
-return List.of(wrongOwner(directory, "cluster " + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster " + expected.hex()));
+            return List.of(wrongOwner(
+                    directory,
+                    "cluster " + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "
+                            + expected.hex()));
         }
         EtcdSettings settings = nextStart.settings();
         ConfiguredMember configured = new ConfiguredMember(

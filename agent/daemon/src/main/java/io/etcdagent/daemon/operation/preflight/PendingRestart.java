@@ -104,8 +104,6 @@ public record PendingRestart(
                         ? spelling.here(
                                 "The kubelet applies a changed manifest by itself. Otherwise, while all members are healthy",
                                 Control.RESTART)
-                        : spelling.here(
-                                "Restart the members that have changed",
-                                StartRollout.RESTART_IF_REQUIRED));
+                        : spelling.here("Restart the members that have changed", StartRollout.RESTART_IF_REQUIRED));
     }
 }

@@ -50,9 +50,7 @@ public final class StartSafety {
                 hazards.isEmpty(),
                 preflight.isPartial(),
                 preflight.summary(hazards),
-                PreflightReport.steps(hazards).stream()
-                        .distinct()
-                        .toList());
+                PreflightReport.steps(hazards).stream().distinct().toList());
     }
 
     /**

@@ -114,7 +114,8 @@ public record OperationCheckpoint(
                 .clusterId(node.cluster().hex())
                 .memberId(node.member().hex())
                 .bootId(bootId)
-                .settleMillis(OperationRequest.settleTime(request.settleSeconds()).toMillis())
+                .settleMillis(
+                        OperationRequest.settleTime(request.settleSeconds()).toMillis())
                 .overrides(Objects.requireNonNullElse(request.overrides(), List.of()))
                 .acceptLoss(request.acceptLoss())
                 .reason(Objects.requireNonNullElse(request.reason(), "").strip())

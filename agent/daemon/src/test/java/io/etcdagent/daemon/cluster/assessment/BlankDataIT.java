@@ -4,7 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.cluster.probe.ClusterProbe.StoredCluster;
+import io.etcdagent.daemon.cluster.assessment.StoredMembers.StoredCluster;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.datadir.testing.WalWriter;

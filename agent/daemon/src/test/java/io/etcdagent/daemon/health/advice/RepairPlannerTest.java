@@ -594,10 +594,9 @@ public final class RepairPlannerTest {
                 UNIT);
         // The join attributes this host's ports to the local etcd rather than to the listed member.
         ClusterView joined = target.with(copy -> copy.observations(target.observations().stream()
-                        .map(probe -> probe.member().id().equals(ClusterFixture.id(1))
-                                ? probe.withLiveness(Liveness.DEAD)
-                                : probe)
-                        .toList()));
+                .map(probe ->
+                        probe.member().id().equals(ClusterFixture.id(1)) ? probe.withLiveness(Liveness.DEAD) : probe)
+                .toList()));
         return JoinGates.check(
                 new JoinGates.JoinContext(
                         state, joined, Optional.empty(), host.record(), Optional.empty(), List.of(), host.data()),

@@ -48,8 +48,9 @@ final class EtcdLogTest {
                 "{\"level\":\"info\",\"msg\":\"Running: \",\"args\":[\"etcd\",\"--PASSWORD\",\"secret\"]}"
             })
     void tail_lineWithSetting_omitsValue(String line) {
-        String printed =
-                new EtcdLog(EtcdLog.parse(List.of(line)), List.of(), StartFailure.NONE).tail().get(0);
+        String printed = new EtcdLog(EtcdLog.parse(List.of(line)), List.of(), StartFailure.NONE)
+                .tail()
+                .get(0);
 
         assertFalse(printed.contains("secret"), printed);
         assertTrue(printed.contains("_PASSWORD") || printed.contains("Running: "), printed);

@@ -332,10 +332,7 @@ public final class EvidenceFixture {
         return new Evidence(
                 new NodeIdentity("host1", "1", "etcd.service", "systemd", spelling),
                 new HealthObservation(
-                        cluster.cluster().with(copy -> copy.marks(new Marks(marks, Map.of()))),
-                        unit,
-                        unitFailure,
-                        NOW),
+                        cluster.cluster().with(copy -> copy.marks(new Marks(marks, Map.of()))), unit, unitFailure, NOW),
                 Optional.of(localMember()),
                 disk,
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog), startFailure),

@@ -54,7 +54,11 @@ class FindingExchangeTest {
             new Sample(Symptom.DISCONNECTED, 2, "", new Detail.ReportingEnds(2)),
             new Sample(Symptom.CRASHING, 3, "oom-kill", new Detail.Exits(3, ServiceResult.OOM_KILL)),
             new Sample(Symptom.CRASHED, 1, "", new Detail.Exits(1, ServiceResult.NONE)),
-            new Sample(Symptom.REJECTS_CONNECTIONS, 9, "not-tls", new Detail.Rejections(9, Rejection.NOT_TLS, Optional.empty())),
+            new Sample(
+                    Symptom.REJECTS_CONNECTIONS,
+                    9,
+                    "not-tls",
+                    new Detail.Rejections(9, Rejection.NOT_TLS, Optional.empty())),
             new Sample(
                     Symptom.FAILING_REQUESTS,
                     20,
@@ -71,7 +75,11 @@ class FindingExchangeTest {
             new Sample(Symptom.REFUSED, 2380, "wiped", new Detail.Port(2380, false)),
             new Sample(Symptom.SLOW_DISK, 700, "client", new Detail.Millis(700)),
             new Sample(Symptom.CRASHING, 3, "evil.example", new Detail.Exits(3, ServiceResult.UNKNOWN)),
-            new Sample(Symptom.REJECTS_CONNECTIONS, 9, "oom-kill", new Detail.Rejections(9, Rejection.OTHER, Optional.empty())),
+            new Sample(
+                    Symptom.REJECTS_CONNECTIONS,
+                    9,
+                    "oom-kill",
+                    new Detail.Rejections(9, Rejection.OTHER, Optional.empty())),
             new Sample(Symptom.FAILING_REQUESTS, 20, "Put-NotFound.example", new Detail.Count(20)));
 
     @Test

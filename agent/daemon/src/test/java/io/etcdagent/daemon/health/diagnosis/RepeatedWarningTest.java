@@ -47,7 +47,9 @@ final class RepeatedWarningTest {
             Finding finding = find(line, 20, 1, 1).orElseThrow();
 
             assertEquals(
-                    List.of(Symptom.REJECTS_CONNECTIONS, new Detail.Rejections(20, Rejection.EXPIRED, Optional.empty())),
+                    List.of(
+                            Symptom.REJECTS_CONNECTIONS,
+                            new Detail.Rejections(20, Rejection.EXPIRED, Optional.empty())),
                     List.of(finding.symptom(), finding.detail()));
             assertTrue(finding.clues().logLine().orElseThrow().contains("40000"));
         }

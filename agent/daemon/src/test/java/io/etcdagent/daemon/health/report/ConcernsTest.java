@@ -28,7 +28,8 @@ import org.junit.jupiter.params.provider.EnumSource;
 
 /** Tests which cause leads, which evidence joins it, and what is left out. The local member is m1. */
 class ConcernsTest {
-    private static final Finding.Source REPORTED = new Finding.Source(Optional.of(Duration.ofSeconds(4)), false, Optional.empty());
+    private static final Finding.Source REPORTED =
+            new Finding.Source(Optional.of(Duration.ofSeconds(4)), false, Optional.empty());
 
     private static Finding connection(Symptom symptom, int from, int to) {
         return Finding.of(symptom, id(from), List.of(id(to)), new Detail.Port(2380, false));
@@ -106,7 +107,8 @@ class ConcernsTest {
 
     @Test
     void report_rejectedClient_joinsNoUnrelatedCause() {
-        Finding rejection = Finding.of(Symptom.REJECTS_CONNECTIONS, id(1), new Detail.Rejections(9, Rejection.EXPIRED, Optional.empty()));
+        Finding rejection = Finding.of(
+                Symptom.REJECTS_CONNECTIONS, id(1), new Detail.Rejections(9, Rejection.EXPIRED, Optional.empty()));
 
         assertProblems(problems(ClusterFixture.of(3).finding(rejection), TestReports.NONE));
         assertProblems(

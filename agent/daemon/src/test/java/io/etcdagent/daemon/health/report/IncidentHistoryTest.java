@@ -123,8 +123,8 @@ class IncidentHistoryTest {
                 restarts);
         for (int i = 0; i < times; i++) {
             advance(5);
-            ClusterView view = Observations.clusterView(1, members).with(copy -> copy.findings(findings)
-                    .observedAtNanos(time.nanos()));
+            ClusterView view = Observations.clusterView(1, members)
+                    .with(copy -> copy.findings(findings).observedAtNanos(time.nanos()));
             HealthObservation checked = new HealthObservation(view, Optional.of(unit), Optional.empty(), time.now());
             history.onHealthCheck(checked, Concerns.of(checked, TestReports.VERDICTS.node(), TestReports.NONE), record);
         }
