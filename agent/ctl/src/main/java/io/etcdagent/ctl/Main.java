@@ -314,7 +314,9 @@ public final class Main {
     private static void addIgnoredYes(CommandLine parent, String prefix) {
         parent.getSubcommands().forEach((name, command) -> {
             if (IGNORING_YES.contains(prefix + name)) {
-                command.getCommandSpec().addOption(OptionSpec.builder("-y", "--yes").hidden(true).build());
+                command.getCommandSpec()
+                        .addOption(
+                                OptionSpec.builder("-y", "--yes").hidden(true).build());
             }
             addIgnoredYes(command, name + " ");
         });

@@ -121,10 +121,9 @@ public final class SnapshotCommand implements ClusterCommand {
             return List.of(NextStep.here("To list the members", Show.MEMBERS));
         }
         return failure.kind() == AgentProblemException.Kind.UNAVAILABLE
-                ? List.of(
-                        NextStep.here(
-                                "To save a snapshot of another member",
-                                Call.of(Call.Kind.SNAPSHOT, "--from", "MEMBER", "FILE")))
+                ? List.of(NextStep.here(
+                        "To save a snapshot of another member",
+                        Call.of(Call.Kind.SNAPSHOT, "--from", "MEMBER", "FILE")))
                 : List.of();
     }
 }

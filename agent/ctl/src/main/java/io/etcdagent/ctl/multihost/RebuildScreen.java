@@ -137,9 +137,7 @@ public final class RebuildScreen implements Operator {
                     describeRevision(candidate.details().latestBackupRevision()),
                     describeAction(candidate, plan));
         }
-        plan.absent()
-                .forEach(failure ->
-                        table.addRow(failure.host().name(), "-", "unknown", "unknown", "not reached"));
+        plan.absent().forEach(failure -> table.addRow(failure.host().name(), "-", "unknown", "unknown", "not reached"));
         terminal.print(table.lines());
         if (plan.obstacles().isEmpty()) {
             terminal.print(describeLoss(plan));
@@ -365,9 +363,7 @@ public final class RebuildScreen implements Operator {
                 .map(candidate -> NextStep.sanitizeName(candidate.name()))
                 .toList();
         List<String> lost = plan.rebuilt()
-                ? plan.absent().stream()
-                        .map(failure -> failure.host().name())
-                        .toList()
+                ? plan.absent().stream().map(failure -> failure.host().name()).toList()
                 : plan.loss().stream().filter(name -> !reached.contains(name)).toList();
         if (!lost.isEmpty()) {
             steps.add(NextStep.manual("Keep the old etcd from starting on " + String.join(", ", lost)

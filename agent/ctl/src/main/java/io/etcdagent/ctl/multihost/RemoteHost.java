@@ -110,10 +110,9 @@ final class RemoteHost implements Host {
         if (failure instanceof AgentProblemException e && !e.gates().isEmpty()) {
             return new Obstacle(this, Notice.of(name() + " has refused the request."), e.gates());
         }
-        Notice cause =
-                failure instanceof CommandException e
-                        ? e.failure().notice()
-                        : Notice.of(String.valueOf(failure.getMessage()));
+        Notice cause = failure instanceof CommandException e
+                ? e.failure().notice()
+                : Notice.of(String.valueOf(failure.getMessage()));
         List<String> details = causesOf(cause);
         if (failure instanceof AgentProtocolException
                 || (failure instanceof AgentProblemException e

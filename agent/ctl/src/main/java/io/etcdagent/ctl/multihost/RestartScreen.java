@@ -148,10 +148,9 @@ public final class RestartScreen implements Console {
                 .map(MemberHealth::name)
                 .toList();
         if (!unlisted.isEmpty()) {
-            throw CommandException.refused(
-                    Notice.of("Upgrade refused. Nothing was stopped.")
-                            .withNext(NextStep.manual("Add " + Place.joinNames(unlisted)
-                                    + " to --host, because an upgrade is for all members")));
+            throw CommandException.refused(Notice.of("Upgrade refused. Nothing was stopped.")
+                    .withNext(NextStep.manual(
+                            "Add " + Place.joinNames(unlisted) + " to --host, because an upgrade is for all members")));
         }
     }
 

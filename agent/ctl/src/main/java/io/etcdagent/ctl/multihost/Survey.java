@@ -113,9 +113,8 @@ public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentE
         List<String> ids = survey.memberIds();
         boolean mixed = survey.hostsByCluster().size() > 1;
         if (mixed || Set.copyOf(ids).size() < ids.size()) {
-            throw CommandException.refused(
-                    Notice.of("The list in --host is refused. Nothing was stopped.")
-                            .withDetail(mixed ? survey.describeClusters() : "Two of the hosts have the same member."));
+            throw CommandException.refused(Notice.of("The list in --host is refused. Nothing was stopped.")
+                    .withDetail(mixed ? survey.describeClusters() : "Two of the hosts have the same member."));
         }
         return survey;
     }

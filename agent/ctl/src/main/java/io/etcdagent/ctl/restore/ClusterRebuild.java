@@ -176,11 +176,10 @@ public final class ClusterRebuild {
             SourceView data = entry.getValue().source();
             if (data == null) {
                 Call show = Call.of(Call.Kind.SHOW_OPERATION, entry.getValue().id());
-                absent.add(
-                        Obstacle.of(
-                                host,
-                                "The agent on " + host.name() + " cannot describe its data.",
-                                NextStep.here("To see why", show)));
+                absent.add(Obstacle.of(
+                        host,
+                        "The agent on " + host.name() + " cannot describe its data.",
+                        NextStep.here("To see why", show)));
                 continue;
             }
             try {

@@ -193,16 +193,19 @@ public record HealthReports(
 
     /**
      * Warns of pending work or a rollout error. Omits what the problems already say: why the member is unknown, and that
-     * nothing can be read without a quorum. The warning about a stop or a reboot only repeats its disruption record.
+     * nothing can be read without a quorum. The warning about a stop, a reboot or a failed start only repeats its
+     * disruption record.
      */
     private Optional<Concern> describePendingWork(ClusterView view) {
         PendingWork pending = operations.pendingWork();
         Optional<String> message = pending instanceof PendingWork.None || pending instanceof PendingWork.MemberUnknown
                 ? rollouts.lastError().filter(error -> view.quorum() == Quorum.SERVING)
                 : Optional.of(pending.notice().withoutSteps().text());
-        boolean repeated = pending instanceof PendingWork.Maintenance
-                && record().filter(stored -> stored.disruption().kind().needsExplicitStart())
-                        .isPresent();
+        boolean repeated = record().map(stored -> stored.disruption().kind())
+                .filter(kind -> pending instanceof PendingWork.MemberUnhealthy
+                        ? !kind.changesMembership()
+                        : pending instanceof PendingWork.Maintenance && kind.needsExplicitStart())
+                .isPresent();
         return message.map(text ->
                 Concern.of(DiagnosisId.PENDING_WORK, Harm.NONE, text).local().consequenceIf(repeated));
     }

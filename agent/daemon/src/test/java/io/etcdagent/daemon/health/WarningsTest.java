@@ -66,7 +66,7 @@ class WarningsTest {
     @ParameterizedTest
     @EnumSource
     void check_hasDiagnosisId(Check check) {
-        assertTrue(WireEnum.find(DiagnosisId.values(), check.id()).isPresent());
+        assertTrue(WireEnum.find(DiagnosisId.values(), check.wireName()).isPresent());
     }
 
     private static boolean lacksSchedule(AgentView... agents) {

@@ -49,8 +49,7 @@ class SpelledStepsTest extends CtlFixture {
     private static final Pattern HOST_OPTION = Pattern.compile(" --host (\\S+)( --cacert ca.pem)?");
 
     private static AgentHost host(String name, @Nullable String address) {
-        return new AgentHost(
-                Optional.ofNullable(address), name, new SshTransport("ssh://unused"), Duration.ZERO);
+        return new AgentHost(Optional.ofNullable(address), name, new SshTransport("ssh://unused"), Duration.ZERO);
     }
 
     /** Returns the client for a value of {@code --host}, in which each address has the name of its host. */

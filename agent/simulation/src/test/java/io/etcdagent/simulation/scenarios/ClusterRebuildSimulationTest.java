@@ -400,8 +400,8 @@ class ClusterRebuildSimulationTest {
                         "a newer backup is not announced");
             }
             plan.absent()
-                    .forEach(failure -> assertTrue(
-                            plan.loss().contains(failure.host().name()), "a lost host is not named"));
+                    .forEach(failure ->
+                            assertTrue(plan.loss().contains(failure.host().name()), "a lost host is not named"));
             if (request.backup() == null) {
                 EtcdData data = hosts.stream()
                         .filter(host -> host.name().equals(source.name()))

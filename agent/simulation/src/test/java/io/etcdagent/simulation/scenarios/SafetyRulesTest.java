@@ -198,8 +198,7 @@ class SafetyRulesTest {
             new Rule(
                     "an aborted restart is undone before the lock is released",
                     Simulation.ABORTED_RESTART,
-                    new Mutation(
-                            "operation/Operation", "return abort(e);", "stop.releaseLock(); return abort(e);")),
+                    new Mutation("operation/Operation", "return abort(e);", "stop.releaseLock(); return abort(e);")),
             new Rule(
                     "the guard's record is kept while a job is pending",
                     Simulation.GUARD_KILLS,

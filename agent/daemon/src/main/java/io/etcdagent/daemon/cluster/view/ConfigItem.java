@@ -120,6 +120,11 @@ public record ConfigItem(Kind kind, String variable) {
         return !isOfEtcd() || variable.endsWith("_URLS");
     }
 
+    /** Returns whether it can admit some peers and reject others: etcd's peer settings, or systemd's IP filter. */
+    boolean selectsPeers() {
+        return variable.contains("_PEER_") || variable.startsWith("IPAddress");
+    }
+
     /** Returns whether it is the file of a certificate or a CA. */
     public boolean isCertificate() {
         return kind == Kind.FILE && variable.matches(".*_(?:CERT|CA)_FILE");

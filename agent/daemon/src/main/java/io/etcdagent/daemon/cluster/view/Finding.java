@@ -258,11 +258,16 @@ public record Finding(
         return clues.items().stream().anyMatch(ConfigItem::locatesData);
     }
 
-    /** Like {@link #couldExplain(DiagnosisId)}. No certificate or tuning keeps TCP from connecting. */
+    /**
+     * Like {@link #couldExplain(DiagnosisId)}. No certificate or tuning keeps TCP from connecting, and few changes can
+     * cut one link while the others work.
+     */
     public boolean couldExplain(Finding fault) {
-        return fault.symptom == Symptom.UNREACHABLE
-                ? changedItems().stream().anyMatch(ConfigItem::affectsAddresses)
-                : couldExplain(fault.id());
+        return switch (fault.symptom) {
+            case UNREACHABLE -> changedItems().stream().anyMatch(ConfigItem::affectsAddresses);
+            case DISCONNECTED -> changedItems().stream().anyMatch(ConfigItem::selectsPeers);
+            default -> couldExplain(fault.id());
+        };
     }
 
     /** Returns false if this change has nothing to do with a fault of the host, and so gives way to it. */

@@ -28,6 +28,9 @@ final class UndoAdviceTest {
         "ETCD_MAX_WALS, UNREACHABLE, false",
         "unit:, UNREACHABLE, true",
         "unit:, PACKET_LOSS, false",
+        "unit_ExecStopPost, DISCONNECTED, false",
+        "ETCD_MAX_WALS, DISCONNECTED, false",
+        "unit_IPAddressDeny, DISCONNECTED, true",
         "file:ETCD_CERT_FILE, CERTIFICATE_REJECTED, true"
     })
     void plan_connectionsFail_undoesOnlyRelatedChange(String item, Symptom symptom, boolean undone) {

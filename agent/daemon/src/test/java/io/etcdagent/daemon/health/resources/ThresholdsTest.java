@@ -35,7 +35,7 @@ class ThresholdsTest {
     record Case(Check check, NodeFixture node, CheckState state, String text) {
         @Override
         public String toString() {
-            return check.id() + ": " + state + ", " + text;
+            return check.wireName() + ": " + state + ", " + text;
         }
     }
 
@@ -160,7 +160,7 @@ class ThresholdsTest {
                 Case::check, Collectors.mapping(testCase -> testCase.state() == OK, Collectors.toSet())));
 
         assertEquals(Set.copyOf(Arrays.asList(Check.values())), covered.keySet());
-        covered.forEach((check, outcomes) -> assertEquals(Set.of(true, false), outcomes, check.id()));
+        covered.forEach((check, outcomes) -> assertEquals(Set.of(true, false), outcomes, check.wireName()));
     }
 
     @Test
@@ -168,7 +168,7 @@ class ThresholdsTest {
         List<CheckView> views = node().checks();
 
         assertEquals(
-                Arrays.stream(Check.values()).map(Check::id).toList(),
+                Arrays.stream(Check.values()).map(Check::wireName).toList(),
                 views.stream().map(CheckView::id).toList());
         for (CheckView view : views) {
             assertEquals(OK, view.state(), view::toString);
