@@ -1,5 +1,7 @@
 package io.etcdagent.simulation.operator;
 
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -194,7 +196,12 @@ class SpelledStepsTest extends CtlFixture {
         assertFalse(agent.requests().isEmpty(), result.err());
         String body = agent.requests().get(0).body();
         if (action instanceof StartRollout rollout) {
-            assertEquals(Messages.toJson(rollout.request()), body);
+            RolloutRequest expected = switch (rollout) {
+                case RESTART -> RolloutRequest.of(RolloutKind.RESTART);
+                case RESTART_IF_REQUIRED -> RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true);
+                case DEFRAGMENT -> RolloutRequest.of(RolloutKind.DEFRAGMENT);
+            };
+            assertEquals(Messages.toJson(expected), body);
         } else if (action instanceof Operate operate) {
             assertEquals(Messages.toJson(operate.request()), body);
             assertEquals(new Command.Operation(operate.request(), prompts), simulated(action));
