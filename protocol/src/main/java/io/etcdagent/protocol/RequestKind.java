@@ -38,6 +38,10 @@ public enum RequestKind implements WireEnum {
 
     /** Returns the operator's words, such as {@code restore of etcd.db}. */
     public String describe(@Nullable String subject) {
+        if (this == JOIN && subject != null && subject.matches("\\p{XDigit}{12,16}")) {
+            // The request has only the ID of the member, which is no longer listed.
+            return "join as a replacement";
+        }
         return subject == null || preposition.isEmpty() ? noun : noun + " " + preposition + " " + subject;
     }
 

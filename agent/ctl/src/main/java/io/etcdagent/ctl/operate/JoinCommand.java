@@ -55,7 +55,7 @@ public final class JoinCommand extends OperationCommands.ReplacingCommand {
     }
 
     private String confirmationPrompt(OperationView plan) {
-        return "Add " + plan.memberName() + " to cluster " + plan.targetCluster()
-                + (replace == null ? "" : " and permanently remove " + replace) + "?";
+        return "Add " + plan.memberName() + " to this cluster"
+                + (replace == null ? "?" : ", and permanently remove the member that it replaces?");
     }
 }

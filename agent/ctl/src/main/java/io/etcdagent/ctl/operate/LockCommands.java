@@ -214,9 +214,9 @@ public final class LockCommands {
         String phase = disruption.kind().needsExplicitStart()
                 ? ""
                 : ", phase " + disruption.phase().wireName();
+        String host = disruption.host().equals(member) ? "" : " on " + disruption.host();
         return List.of(
-                Color.YELLOW.apply(member) + " on " + disruption.host() + ' ' + state + " (since " + disruption.since()
-                        + phase + ")",
+                Color.YELLOW.apply(member) + host + ' ' + state + " (since " + disruption.since() + phase + ")",
                 "  Requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason()));
     }
 }

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationServices;
@@ -182,8 +183,11 @@ final class JoinGateCheck {
                 host,
                 gates,
                 Optional.of(cluster),
-                replaced.map(member ->
-                        new ReplacedMember(member.id().hex(), member.label(), member.hostName(), /* live= */ false)),
+                replaced.map(member -> new ReplacedMember(
+                        member.id().hex(),
+                        member.label() + " at " + UrlHost.of(member.peerUrls().get(0)),
+                        member.hostName(),
+                        /* live= */ false)),
                 replaced.isEmpty()
                         && host.servesIn(cluster)
                         && host.observation()

@@ -6,7 +6,6 @@ import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.cluster.view.Liveness;
-import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -89,7 +88,7 @@ public final class JoinOperation extends MemberReplacement {
         Evaluation evaluation = gateCheck.evaluate(GateStage.withoutLock(run));
         evaluation.cluster().ifPresent(this::reportCluster);
         if (evaluation.alreadyJoined()) {
-            return alreadyJoinedResult(evaluation);
+            return alreadyJoinedResult();
         }
         List<GateView> failedGates = Gate.failed(evaluation.gates());
         return failedGates.isEmpty() ? super.run() : OperationResult.refused(OperationKind.JOIN, failedGates);
@@ -101,7 +100,7 @@ public final class JoinOperation extends MemberReplacement {
         if (!run.request().dryRun()) {
             return;
         }
-        run.reportProgress("members of cluster " + list.clusterId().hex() + ":");
+        run.reportProgress("members of the cluster:");
         for (Member member : list.members().stream()
                 .sorted(Comparator.comparing(Member::name))
                 .toList()) {
@@ -111,11 +110,9 @@ public final class JoinOperation extends MemberReplacement {
         }
     }
 
-    private OperationResult alreadyJoinedResult(Evaluation evaluation) {
-        ClusterId cluster =
-                evaluation.cluster().flatMap(ClusterView::members).orElseThrow().clusterId();
-        return OperationResult.skipped(Notice.of(
-                run.node().label() + " is already a member of cluster " + cluster.hex() + ". Nothing was changed."));
+    private OperationResult alreadyJoinedResult() {
+        return OperationResult.skipped(
+                Notice.of(run.node().label() + " is already a member of the cluster. Nothing was changed."));
     }
 
     // ---- before the point of no return ----
@@ -143,10 +140,7 @@ public final class JoinOperation extends MemberReplacement {
                     /* startOnUndo= */ canStart && independent && !host.isEtcdDown(),
                     /* unblockOnUndo= */ canStart);
             run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
-            run.enterPhase(
-                    Phase.QUEUE,
-                    "stopping etcd and switching the agent to cluster "
-                            + target.clusterId().hex());
+            run.enterPhase(Phase.QUEUE, "stopping etcd and switching the agent to the cluster to join");
             if (!blocked) {
                 data.blockStart(run.id(), "The join is replacing the data.");
             }
@@ -228,15 +222,14 @@ public final class JoinOperation extends MemberReplacement {
 
     @Override
     String describeOutcome() {
-        return run.node().label() + " has joined cluster "
-                + run.node().cluster().hex();
+        return run.node().label() + " has joined the cluster";
     }
 
     @Override
     OperationResult beforeCleanup(OperationResult result) {
         OperationResult outcome = joinPlan()
                 .deadMember()
-                .map(member -> result.withDetail(member.label() + " was removed."))
+                .map(member -> result.withDetail("The former " + member.label() + " was removed."))
                 .orElse(result);
         if (mayBeDisabled()) {
             outcome = outcome.withNotice(
@@ -431,7 +424,7 @@ public final class JoinOperation extends MemberReplacement {
         Evaluation evaluation = gateCheck.evaluate(GateStage.withoutLock(run));
         evaluation.cluster().ifPresent(this::reportCluster);
         if (evaluation.alreadyJoined()) {
-            return alreadyJoinedResult(evaluation);
+            return alreadyJoinedResult();
         }
         if (Gate.failed(evaluation.gates()).stream().allMatch(gate -> gate.is(GateId.LOSS_ACCEPTED))) {
             reportPlan(evaluation.replaced());

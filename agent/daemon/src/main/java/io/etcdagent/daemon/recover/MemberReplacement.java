@@ -168,7 +168,7 @@ abstract class MemberReplacement extends ResumableOperation {
         return context.supportsLearners();
     }
 
-    /** Returns the start of the result's summary, such as "etcd-1 (1f) has joined cluster 2a". */
+    /** Returns the start of the result's summary, such as "etcd-1 has joined the cluster". */
     abstract String describeOutcome();
 
     /**

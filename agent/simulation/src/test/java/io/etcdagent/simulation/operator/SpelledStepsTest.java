@@ -1,7 +1,5 @@
 package io.etcdagent.simulation.operator;
 
-import io.etcdagent.protocol.RolloutKind;
-import io.etcdagent.protocol.RolloutRequest;
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
@@ -22,6 +20,8 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.SshTransport;
@@ -198,7 +198,8 @@ class SpelledStepsTest extends CtlFixture {
         if (action instanceof StartRollout rollout) {
             RolloutRequest expected = switch (rollout) {
                 case RESTART -> RolloutRequest.of(RolloutKind.RESTART);
-                case RESTART_IF_REQUIRED -> RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true);
+                case RESTART_IF_REQUIRED ->
+                    RolloutRequest.of(RolloutKind.RESTART).withIfRequired(true);
                 case DEFRAGMENT -> RolloutRequest.of(RolloutKind.DEFRAGMENT);
             };
             assertEquals(Messages.toJson(expected), body);

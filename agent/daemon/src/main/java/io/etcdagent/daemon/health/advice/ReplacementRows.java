@@ -12,11 +12,13 @@ import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.Stream;
 
 /** Plans for a host that needs a new member. */
 final class ReplacementRows extends Rows {
@@ -45,22 +47,34 @@ final class ReplacementRows extends Rows {
                                                     + UrlHost.of(lost.peerUrls().get(0))
                                                     + ", which is permanently lost"))
                             .or(correct.afterClause("Otherwise").optional()))
-                    .orElseGet(() -> Plan.manualFix(correct));
+                    .orElseGet(() -> Plan.manualFix(retireIfReplaced().orElse(correct)));
         }
         return chooseReplacement().unlessRefusedBy(needsJoin() ? gates.join() : gates.recover());
     }
 
+    /** Returns the step for a removed member whose name another host has taken. Its settings must not match that entry. */
+    private Optional<Step> retireIfReplaced() {
+        return namesakes()
+                .filter(member -> state.failure().equals(Optional.of(DiagnosisId.REMOVED)))
+                .map(member -> "The host at " + UrlHost.of(member.peerUrls().get(0)) + " has taken this one's place.")
+                .map(fact -> Step.here(fact + " To keep etcd off here", Control.DISABLE)
+                        .optional())
+                .findFirst();
+    }
+
     /** Returns the member that is down at another address, if this host has its name but none of its data. */
     private Optional<Member> findLostNamesake() {
-        return state.otherMembers().stream()
+        return namesakes()
                 .filter(member -> state.data() == Data.ABSENT || state.data() == Data.OTHER_CLUSTER)
-                .filter(member -> state.host()
-                        .config()
-                        .filter(config -> config.settings().name().value().equals(member.name()))
-                        .isPresent())
                 .filter(member -> target.liveness(member) != Liveness.ALIVE
                         && gates.joinOfOtherHost(Optional.of(member)).isEmpty())
                 .findFirst();
+    }
+
+    private Stream<Member> namesakes() {
+        Optional<String> name =
+                state.host().config().map(config -> config.settings().name().value());
+        return state.otherMembers().stream().filter(member -> name.equals(Optional.of(member.name())));
     }
 
     private Plan chooseReplacement() {

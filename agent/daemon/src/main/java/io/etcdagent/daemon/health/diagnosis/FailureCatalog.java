@@ -81,7 +81,7 @@ final class FailureCatalog {
     private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members to work around this.";
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
-    private static final String DO_NOT_ADD_AGAIN = "Do not add the member again.";
+    private static final String DO_NOT_ADD_AGAIN = "Do not run 'etcdctl member add' for a member that is listed.";
     private static final Step CHECK_DISK =
             Step.here("Check the kernel log for disk errors", new Shell("dmesg -T | tail -50"));
 
@@ -186,7 +186,7 @@ final class FailureCatalog {
                     .provenBy(DiskEvidence::dataFromOtherCluster, Evidence::quorumWithoutMember)
                     .describe("The local etcd has data from a different cluster than the other members.")
                     .explain(
-                            "Restoring a snapshot on one host creates a separate cluster. Writes to that cluster exist only in the local data.")
+                            "etcd forms a separate cluster if it is first started, or restored from a snapshot, on its own. Any writes to that cluster exist only in the local data.")
                     .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
             failure(DiagnosisId.DATA_DIR_NOT_SET, FATAL)
                     .kind(EXIT)

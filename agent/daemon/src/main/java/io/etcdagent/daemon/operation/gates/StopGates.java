@@ -352,13 +352,16 @@ public final class StopGates {
                     entry -> entry.getKey().label() + " reports "
                             + (entry.getValue().isNone()
                                     ? "none"
-                                    : entry.getValue().hex()));
+                                    : others.memberList()
+                                            .find(entry.getValue())
+                                            .map(Member::label)
+                                            .orElse(entry.getValue().hex())));
             return fail("The other members do not agree on a leader: " + reports + ".", AWAIT_ELECTION);
         }
         Member leader = others.memberList().find(leaderId).orElse(null);
         if (leader == null || leader.learner()) {
-            return fail(
-                    "The reported leader " + leaderId.hex() + " is not a voter in the member list.", AWAIT_ELECTION);
+            String name = leader == null ? leaderId.hex() : leader.label();
+            return fail("The reported leader " + name + " is not a voter in the member list.", AWAIT_ELECTION);
         }
         if (!others.isSubject(leader) && others.cluster().isDiverged(leader)) {
             // A new or recovered member would copy the leader's diverged data.

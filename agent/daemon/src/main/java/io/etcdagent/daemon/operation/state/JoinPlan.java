@@ -32,7 +32,7 @@ public record JoinPlan(
      * The member that a join replaces.
      *
      * @param id the member ID in hexadecimal
-     * @param label the name and ID, for messages
+     * @param label the name and address, for messages
      * @param host the name of the member's host, as shown to operators
      * @param live true only in a checkpoint of 0.5.0, which accepted a serving voter. That member must not be removed
      */
