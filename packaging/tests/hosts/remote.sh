@@ -377,7 +377,7 @@ rollout_would_pause() {
 scenario_remote_causes_without_quorum() {
     assert create_operator && assert make_leader host1 && assert on_host host2 systemctl stop etcd &&
         assert on_host host3 sh -c 'chmod 0 /etc/ssl/etcd/ssl/member-host3-key.pem; systemctl restart --no-block etcd' || return 1
-    await 60 remote_health_matches 'On host3: .*member-host3-key.pem.*no quorum.*On host2: .*stopped.*On host3: Undo .*host3 start' ||
+    await 60 remote_health_matches ' host3[: ].*member-host3-key.pem.*no quorum.*host2 is down .*stopped.*On host3: Undo .*host3 start' ||
         fail "the causes are missing: $output" || return 1
     log "$output"
     assert output_lacks 'etcd-agentctl health' && assert on_host host3 sh -c 'chmod 0600 /etc/ssl/etcd/ssl/*; systemctl restart --no-block etcd' &&

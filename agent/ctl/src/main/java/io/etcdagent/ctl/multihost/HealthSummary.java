@@ -25,6 +25,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.regex.Matcher;
@@ -150,8 +151,8 @@ public final class HealthSummary {
         // Within a rank, what concerns the whole cluster comes first, and then a host's word about itself.
         List<Reason> merged = new ArrayList<>(
                 reasons.stream().filter(reason -> reason.memberIds().isEmpty()).toList());
-        hostsByReason.forEach((reason, hosts) -> (reason.local() ? merged : reasons)
-                .add(reason.withMessage("On " + String.join(", ", hosts) + ": " + reason.message())));
+        hostsByReason.forEach((reason, hosts) ->
+                (reason.local() ? merged : reasons).add(reason.withMessage(prefixHosts(hosts, reason.message()))));
         return Stream.concat(merged.stream(), reasons.stream())
                 .distinct()
                 .sorted(Comparator.comparing(Reason::impact).thenComparingInt(Reason::rank));
@@ -177,6 +178,7 @@ public final class HealthSummary {
     private List<NextStep> joinPlans(EtcdAgentCtl ctl) {
         List<NextStep> steps = new ArrayList<>();
         Set<Task> shown = new HashSet<>();
+        Set<String> sharedWork = new HashSet<>();
         for (AgentHost host : hostsWithPlan(ctl)) {
             RemoteSteps remote = ctl.steps(host);
             for (NextStep step : plan(host)) {
@@ -195,7 +197,8 @@ public final class HealthSummary {
                         && task.hosts().stream()
                                 .allMatch(other -> reports.containsKey(other)
                                         && !ownReasons(reports.get(other)).isEmpty());
-                if (!hearsay && !guess && !(known && (answered || repeated || isPlannedThere(step, task)))) {
+                boolean needless = hearsay || guess || (known && (answered || repeated || isPlannedThere(step, task)));
+                if (!needless && findSharedWork(step, host).map(sharedWork::add).orElse(true)) {
                     steps.addAll(remote.apply(List.of(nameHost(step, host))));
                 }
             }
@@ -204,7 +207,21 @@ public final class HealthSummary {
         return steps;
     }
 
-    /** Returns whether the step is an alternative for other hosts, each of which begins its own plan with the same. */
+    /** Returns a key for work that is done once, however many hosts advise it. */
+    private static Optional<String> findSharedWork(NextStep step, AgentHost host) {
+        if (step.isManual()) {
+            // A text that names its own host, such as one end of a link, means the same wherever it comes from.
+            return Optional.of(step.purpose()).filter(text -> words(text).stream().anyMatch(host::isKnownAs));
+        }
+        // Each host has its own endpoints and certificates in this command.
+        return RemoteSteps.actions(step).stream()
+                .filter(action -> action.type().equals(ActionView.ETCDCTL))
+                .flatMap(action -> action.arguments().stream())
+                .filter("move-leader"::equals)
+                .findFirst();
+    }
+
+    /** Returns whether the step is an alternative for other hosts, each of which has it in its own first step. */
     private boolean isPlannedThere(NextStep step, Task task) {
         return step.condition() == Condition.OTHER
                 && !step.where().isHere()
@@ -213,7 +230,7 @@ public final class HealthSummary {
                                 && plan(other).stream()
                                         .limit(1)
                                         .anyMatch(own -> own.where().isHere()
-                                                && task.actions().equals(own.actions())));
+                                                && RemoteSteps.actions(own).containsAll(task.actions())));
     }
 
     /** Rewords a step for a reader who is not on its host. A command gets its place from {@link RemoteSteps}. */
@@ -221,8 +238,18 @@ public final class HealthSummary {
         NextStep named = step.withPurpose(
                 step.purpose().replaceAll("[Tt]his (host|member)", Matcher.quoteReplacement(host.name())));
         return step.isManual() && step.where().isHere()
-                ? named.withPurpose("On " + host.name() + ": " + named.purpose())
+                ? named.withPurpose(prefixHosts(List.of(host.name()), named.purpose()))
                 : named;
+    }
+
+    /** Says which hosts a text is from, unless it names them. */
+    private static String prefixHosts(List<String> hosts, String text) {
+        return words(text).containsAll(hosts) ? text : "On " + String.join(", ", hosts) + ": " + text;
+    }
+
+    /** Splits at spaces only, so that a name within a path or a URL is no word. */
+    private static List<String> words(String text) {
+        return List.of(text.split("[.,:;]?(\\s+|$)"));
     }
 
     /** What a step does, and on which of the listed hosts. */

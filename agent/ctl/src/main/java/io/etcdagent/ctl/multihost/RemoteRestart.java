@@ -164,7 +164,8 @@ final class RemoteRestart implements ClusterRestart.Login {
             return ExitCode.UNREACHABLE;
         }
 
-        ctl.terminal().printError("That output is from " + host.name() + ". Run its steps there, if it has any.");
+        ctl.terminal()
+                .printError("That output is from " + host.name() + ", so any command that it suggests is for that host.");
         ExitCode result = status == ExitCode.REFUSED.code() ? ExitCode.REFUSED : ExitCode.FAILED;
         ctl.json()
                 .setFailure(Failure.of(

@@ -10,6 +10,9 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
+import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.Action.Etcdctl;
+import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
@@ -81,6 +84,43 @@ class HealthSummaryTest {
                         "Unless restored: etcd-agentctl --host ssh://e1 start",
                         "If e1 was restored: etcd-agentctl --host ssh://e2 start"),
                 join(List.of(List.of(start, other.on("e2")), List.of())));
+    }
+
+    @Test
+    void merge_otherHostEnablesAndStarts_dropsAlternative() throws CommandException {
+        Step start = Step.here("To start it", Control.ENABLE, Operate.START);
+        Step other = Steps.START.withPurpose("If this host was restored").optional();
+
+        assertEquals(
+                List.of("To start it, run on e2", "To start it, run on e1"),
+                withoutCommands(join(List.of(List.of(start, other.on("e2")), List.of(start, other.on("e1"))))));
+    }
+
+    @Test
+    void merge_bothEndsOfLostLink_advisesRepairAndTransferOnce() throws CommandException {
+        Step repair = Step.manual("Repair the network between e1 and e2");
+
+        assertEquals(
+                List.of("Repair the network between e1 and e2", "To move the leader, run on e2"),
+                withoutCommands(join(List.of(List.of(repair, moveLeader("e1")), List.of(repair, moveLeader("e2"))))));
+    }
+
+    private static Step moveLeader(String endpoint) {
+        Etcdctl command =
+                new Etcdctl(List.of(Map.entry("endpoints", endpoint)), null, List.of("move-leader", "3"), List.of());
+        return Step.here("To move the leader", command).optional();
+    }
+
+    private static List<String> withoutCommands(List<String> steps) {
+        return steps.stream().map(text -> text.replaceFirst(": .*", "")).toList();
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"Undo that change", "Restore member-e1-key.pem", "Compare /etc/e2/ca.pem with e10"})
+    void merge_manualStepWithoutNameOfItsHost_isPrefixedForEach(String text) throws CommandException {
+        List<Step> plan = List.of(Step.manual(text));
+
+        assertEquals(List.of("On e2: " + text, "On e1: " + text), join(List.of(plan, plan)));
     }
 
     @ParameterizedTest

@@ -254,7 +254,9 @@ class RollbackSimulationTest {
 
             List<NextStep> steps = cluster.advice(cluster.host1);
 
-            assertTrue(steps.get(0).purpose().startsWith("Unless this host was restored"), steps::toString);
+            assertTrue(
+                    steps.get(0).purpose().startsWith("If this host was restored from a snapshot, it must not start"),
+                    steps::toString);
             assertEquals(
                     size == 3 ? List.of("host2") : List.of("host2", "host3"),
                     Objects.requireNonNull(steps.get(1).target()).names());

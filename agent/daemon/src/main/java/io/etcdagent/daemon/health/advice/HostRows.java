@@ -154,7 +154,8 @@ final class HostRows extends Rows {
         }
         return Plan.of(
                 RepairAction.START,
-                start.withPurpose("Unless this host was restored from a snapshot, start the member"),
+                start.withPurpose(
+                        "If this host was restored from a snapshot, it must not start first. Otherwise, to start it"),
                 Steps.START
                         .withPurpose(
                                 "If this host was restored, its vote could erase writes. To start first those that were not")
