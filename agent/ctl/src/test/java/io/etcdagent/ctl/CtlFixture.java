@@ -5,10 +5,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.core.AgentOptions;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.Script;
+import io.etcdagent.protocol.text.Paragraph;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;

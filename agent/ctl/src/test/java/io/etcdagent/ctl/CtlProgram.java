@@ -2,8 +2,8 @@ package io.etcdagent.ctl;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.text.Paragraph;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.File;

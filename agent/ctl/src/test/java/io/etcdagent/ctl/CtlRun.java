@@ -3,8 +3,8 @@ package io.etcdagent.ctl;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.etcdagent.ctl.core.AgentOptions;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.text.Paragraph;
 import io.etcdagent.testkit.Await;
 import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;

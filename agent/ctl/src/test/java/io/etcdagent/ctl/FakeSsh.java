@@ -5,8 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.GoldenCluster.Node;
 import io.etcdagent.ctl.core.AgentOptions;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.text.Paragraph;
 import io.etcdagent.testkit.Commands;
 import io.etcdagent.testkit.TestAgent;
 import java.io.BufferedReader;

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.operation.preflight.StartSafety;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.text.Paragraph;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
@@ -132,8 +133,12 @@ public final class Main {
     }
 
     private int fail(int status, String message) {
-        err.println("etcd-agent: " + message);
+        printError(message);
         return status;
+    }
+
+    private void printError(String message) {
+        Paragraph.print(err, "etcd-agent: " + message, Paragraph.columns(environment));
     }
 
     private int printHelp() {
@@ -211,8 +216,8 @@ public final class Main {
                     new PreflightReport(findings),
                     Platform.spelling(report.config().get()));
         }
-        checkedReport.print(out);
-        checkedReport.errors().forEach(error -> err.println("etcd-agent: " + error));
+        checkedReport.print(out, Paragraph.columns(environment));
+        checkedReport.errors().forEach(this::printError);
         if (!checkedReport.isValid()) {
             out.println("The check failed.");
             return EXIT_USAGE;

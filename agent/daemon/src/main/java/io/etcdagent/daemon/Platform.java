@@ -6,6 +6,7 @@ import io.etcdagent.daemon.backup.BackupHooks;
 import io.etcdagent.daemon.cluster.assessment.CachedWalReader;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.config.AgentConfig;
+import io.etcdagent.daemon.config.ConfigReport;
 import io.etcdagent.daemon.config.Setting;
 import io.etcdagent.daemon.config.SettingValues;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
@@ -193,6 +194,10 @@ public class Platform {
 
     /** Returns why the agent cannot read its keys. Only a rejection is blocking, because etcd may just be down. */
     final Optional<ConfigProblem> checkConnection(AgentConfig config) {
+        if (config.tls().flatMap(ConfigReport::checkTlsFiles).isPresent()) {
+            // The check of the files reports that.
+            return Optional.empty();
+        }
         try (ThreadPools threads = new ThreadPools();
                 EtcdConnections connections = threads.connect(
                         config, config.tls().map(files -> new ClientTls(files, time()::nanos)), config::endpoint)) {

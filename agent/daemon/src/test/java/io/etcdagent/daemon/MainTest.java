@@ -121,7 +121,7 @@ class MainTest {
         Files.writeString(
                 directory.resolve("defaults"), "ETCD_AGENT_ENDPOINT=http://127.0.0.1:1\nETCD_AGENT_LOG_LEVEL=warn\n");
 
-        RunResult result = run(Map.of("ETCD_AGENT_LOG_LEVEL", "debug"), "--check-config");
+        RunResult result = run(Map.of("ETCD_AGENT_LOG_LEVEL", "debug", "COLUMNS", "2000"), "--check-config");
 
         assertTrue(
                 hasLine(result.out(), "ETCD_AGENT_ENDPOINT +http://127.0.0.1:1 +" + directory.resolve("defaults")),

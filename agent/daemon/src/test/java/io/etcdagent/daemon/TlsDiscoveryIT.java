@@ -117,6 +117,7 @@ class TlsDiscoveryIT {
     private Process startUnprivileged(String... arguments) throws IOException {
         ProcessBuilder agent = AgentProcesses.builder(ChildProcessMain.class);
         agent.command().addAll(List.of(arguments));
+        agent.environment().put("COLUMNS", "2000");
         if ("root".equals(System.getProperty("user.name"))) {
             agent.command().addAll(0, List.of("setpriv", "--bounding-set=-dac_override,-dac_read_search"));
         }
@@ -176,6 +177,7 @@ class TlsDiscoveryIT {
         assertEquals(2, AgentProcesses.awaitExitStatus(startUnprivileged("--check-config")));
 
         assertLogLine("PROBLEM +" + key + ": permission denied for user .*");
+        assertEquals(-1, Files.readString(logFile()).indexOf("Cannot read the agent's keys"));
     }
 
     @Test

@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.core;
 
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -10,6 +9,7 @@ import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.SshTransport;
+import io.etcdagent.protocol.text.Paragraph;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,7 +1,6 @@
 package io.etcdagent.ctl.core;
 
 import io.etcdagent.ctl.core.OperationRunner.Attempt;
-import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.Durations;
@@ -12,6 +11,7 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import io.etcdagent.protocol.client.EventStream;
+import io.etcdagent.protocol.text.Color;
 import java.net.HttpURLConnection;
 import java.time.Duration;
 import java.util.Optional;

@@ -7,7 +7,6 @@ import static java.net.HttpURLConnection.HTTP_FORBIDDEN;
 import static java.net.HttpURLConnection.HTTP_INTERNAL_ERROR;
 import static java.net.HttpURLConnection.HTTP_UNAVAILABLE;
 
-import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem;
@@ -16,6 +15,7 @@ import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import io.etcdagent.protocol.client.StdioBridge;
+import io.etcdagent.protocol.text.Color;
 import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;

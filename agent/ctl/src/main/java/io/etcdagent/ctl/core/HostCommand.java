@@ -1,7 +1,7 @@
 package io.etcdagent.ctl.core;
 
-import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.text.Color;
 
 /** A command that examines one host and stops nothing, so that it can simply go through a list. */
 public interface HostCommand extends Subcommand {

@@ -1,12 +1,12 @@
 package io.etcdagent.ctl.core;
 
-import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Table;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.text.Color;
+import io.etcdagent.protocol.text.Paragraph;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.regex.Pattern;

@@ -1,7 +1,6 @@
 package io.etcdagent.ctl.core;
 
 import io.etcdagent.ctl.core.ProgressPrinter.Level;
-import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Show;
@@ -18,6 +17,7 @@ import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
+import io.etcdagent.protocol.text.Color;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.EnumSet;

@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.core;
 
-import io.etcdagent.ctl.terminal.Color;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Durations;
@@ -10,6 +9,7 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.text.Color;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.Objects;

@@ -1,6 +1,6 @@
 package io.etcdagent.ctl.health;
 
-import io.etcdagent.ctl.terminal.Paragraph;
+import io.etcdagent.protocol.text.Paragraph;
 import java.util.ArrayList;
 import java.util.List;
 

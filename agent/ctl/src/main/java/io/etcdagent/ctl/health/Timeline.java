@@ -1,7 +1,5 @@
 package io.etcdagent.ctl.health;
 
-import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.HistoryEntry;
@@ -12,6 +10,8 @@ import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.LastIncident;
 import io.etcdagent.protocol.RequestKind;
 import io.etcdagent.protocol.RequestOutcome;
+import io.etcdagent.protocol.text.Color;
+import io.etcdagent.protocol.text.Paragraph;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;

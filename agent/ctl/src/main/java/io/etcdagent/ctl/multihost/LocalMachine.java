@@ -2,12 +2,12 @@ package io.etcdagent.ctl.multihost;
 
 import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.restart.MemberRestart;
-import io.etcdagent.ctl.terminal.Color;
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.ChildProcesses;
+import io.etcdagent.protocol.text.Color;
+import io.etcdagent.protocol.text.Paragraph;
 import java.io.IOException;
 import java.io.Reader;
 import java.lang.ProcessBuilder.Redirect;

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.terminal;
 
+import io.etcdagent.protocol.text.Color;
 import java.io.ByteArrayOutputStream;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
@@ -55,7 +56,7 @@ public final class KeyFormat {
         }
         StringBuilder safe = new StringBuilder(text.length());
         text.codePoints().forEach(codePoint -> {
-            if (codePoint == '\n' || codePoint == '\t' || isPrintable(codePoint)) {
+            if (codePoint == '\n' || codePoint == '\t' || Color.isPrintable(codePoint)) {
                 safe.appendCodePoint(codePoint);
             } else {
                 safe.append(format(Character.toString(codePoint).getBytes(StandardCharsets.UTF_8)));
@@ -78,29 +79,13 @@ public final class KeyFormat {
 
     private static void appendCharacter(StringBuilder text, byte[] bytes) {
         String character = new String(bytes, StandardCharsets.UTF_8);
-        if (bytes.length > 1 && isPrintable(character.codePointAt(0))) {
+        if (bytes.length > 1 && Color.isPrintable(character.codePointAt(0))) {
             text.append(character);
             return;
         }
         for (byte b : bytes) {
             text.append("\\x").append(HEX.toHexDigits(b));
         }
-    }
-
-    /**
-     * Returns whether a character is safe to print. Format characters are not, because they can reverse or hide text.
-     */
-    static boolean isPrintable(int codePoint) {
-        return switch (Character.getType(codePoint)) {
-            case Character.CONTROL,
-                    Character.FORMAT,
-                    Character.SURROGATE,
-                    Character.PRIVATE_USE,
-                    Character.UNASSIGNED,
-                    Character.LINE_SEPARATOR,
-                    Character.PARAGRAPH_SEPARATOR -> false;
-            default -> true;
-        };
     }
 
     /**

@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.terminal;
 
+import io.etcdagent.protocol.text.Color;
+import io.etcdagent.protocol.text.Paragraph;
 import java.util.List;
 import java.util.Timer;
 import java.util.TimerTask;

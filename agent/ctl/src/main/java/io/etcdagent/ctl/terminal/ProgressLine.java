@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.terminal;
 
+import io.etcdagent.protocol.text.Color;
+import io.etcdagent.protocol.text.Paragraph;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;

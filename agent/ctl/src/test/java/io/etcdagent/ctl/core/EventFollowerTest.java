@@ -3,12 +3,12 @@ package io.etcdagent.ctl.core;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.UnixSocketTransport;
+import io.etcdagent.protocol.text.Paragraph;
 import java.io.BufferedReader;
 import java.io.StringReader;
 import java.nio.file.Path;

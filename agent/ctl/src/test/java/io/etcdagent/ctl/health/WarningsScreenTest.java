@@ -4,7 +4,6 @@ import static io.etcdagent.ctl.ResponseFixtures.memberHealth;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.ctl.terminal.Paragraph;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.FailureTolerance;
 import io.etcdagent.protocol.HealthReport;
@@ -15,6 +14,7 @@ import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.text.Paragraph;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.stream.IntStream;

@@ -20,6 +20,7 @@ import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.ShellWords;
+import io.etcdagent.protocol.text.Paragraph;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.io.PrintStream;
 import java.nio.file.Path;
@@ -182,7 +183,8 @@ public record ConfigReport(
         return withProblems(fileProblems.toList());
     }
 
-    private static Optional<ConfigProblem> checkTlsFiles(TlsFiles files) {
+    /** Returns why the agent cannot load the files. */
+    public static Optional<ConfigProblem> checkTlsFiles(TlsFiles files) {
         try {
             ClientTls.createContext(files);
             return Optional.empty();
@@ -197,7 +199,7 @@ public record ConfigReport(
     }
 
     /** Prints the settings that matter, the discovered etcd configuration and the problems. Does not print the errors. */
-    public void print(PrintStream out) {
+    public void print(PrintStream out, int columns) {
         List<List<String>> rows = new ArrayList<>();
         for (Setting setting : Setting.values()) {
             if (values.isSet(setting) || CONNECTION_SETTINGS.contains(setting)) {
@@ -210,17 +212,21 @@ public record ConfigReport(
             addRow(rows, "name", Optional.of(etcd.name()));
             addRow(rows, "data directory", Optional.of(etcd.dataDirectory()));
             addRow(rows, "WAL directory", etcd.path("wal-dir"));
-            addRow(rows, "listen client URLs", urls(etcd, "listen-client-urls"));
-            addRow(rows, "advertise client URLs", urls(etcd, "advertise-client-urls"));
-            addRow(rows, "advertise peer URLs", urls(etcd, "initial-advertise-peer-urls"));
-            addRow(rows, "initial cluster", etcd.get("initial-cluster"));
-            addRow(rows, "initial cluster state", etcd.get("initial-cluster-state"));
+            addRow(rows, "listen URLs", urls(etcd, "listen-client-urls"));
+            addRow(rows, "peer URLs", urls(etcd, "initial-advertise-peer-urls"));
             addRow(rows, "certificate", member.serverCertificate().flatMap(ignored -> etcd.path("cert-file")));
         });
         int nameWidth = rows.stream().mapToInt(row -> row.get(0).length()).max().orElse(0);
-        String format = "%-" + nameWidth + "s  %s  %s%n";
-        rows.forEach(row -> out.printf(format, row.toArray()));
-        problems.forEach(problem -> out.println((problem.blocking() ? "PROBLEM  " : "warning  ") + problem.describe()));
+        String format = "%-" + nameWidth + "s  %s  ";
+        for (List<String> row : rows) {
+            String start = String.format(format, row.get(0), Paragraph.keepTogether(row.get(1)));
+            String source = row.get(2);
+            // If space is short, "ETCD_NAME in /etc/default/etcd" becomes "/etc/default/etcd".
+            boolean fits = Paragraph.fits(start + source, columns);
+            Paragraph.print(out, start + (fits ? source : source.replaceFirst("^\\S+ in ", "")), columns);
+        }
+        problems.forEach(problem ->
+                Paragraph.print(out, (problem.blocking() ? "PROBLEM  " : "warning  ") + problem.describe(), columns));
     }
 
     private static Optional<SourcedValue<String>> urls(EtcdSettings etcd, String name) {

@@ -205,7 +205,7 @@ class ConfigReportTest {
         discoveryResult = stoppedMember("http://10.0.0.1:2379");
         ByteArrayOutputStream out = new ByteArrayOutputStream();
 
-        report().print(new PrintStream(out, true, StandardCharsets.UTF_8));
+        report().print(new PrintStream(out, true, StandardCharsets.UTF_8), 2000);
 
         List<String> lines = out.toString(StandardCharsets.UTF_8).lines().toList();
         for (String pattern : List.of(
@@ -214,10 +214,25 @@ class ConfigReportTest {
                 "ETCD_AGENT_CACERT +- +not set",
                 "ETCD_AGENT_UNIT +etcd.service +default",
                 "etcd: name +node1 +name in /etc/default/etcd",
-                "etcd: initial cluster state +new +etcd's default",
+                "etcd: peer URLs +http\\S+ +.+",
                 "PROBLEM  a file cannot be read. Fix its permissions")) {
             assertTrue(lines.stream().anyMatch(line -> line.matches(pattern)), () -> pattern + " in " + lines);
         }
         assertTrue(lines.size() < 20, lines::toString);
+    }
+
+    @Test
+    void print_longRowAndProblem_fitColumns() {
+        environment.clear();
+        discoveryResult = stoppedMember("http://a-long-name.example.com:2379");
+        ConfigProblem problem = ConfigProblem.blocking("word ".repeat(30).strip(), "Run: systemctl restart etcd");
+        ByteArrayOutputStream out = new ByteArrayOutputStream();
+
+        report().withProblems(List.of(problem)).print(new PrintStream(out, true, StandardCharsets.UTF_8), 80);
+
+        String screen = out.toString(StandardCharsets.UTF_8);
+        assertTrue(screen.lines().allMatch(line -> line.length() <= 80), screen);
+        assertTrue(screen.contains("example.com:2379  /etc/default/etcd"), screen);
+        assertTrue(screen.contains("systemctl restart etcd"), screen);
     }
 }

@@ -29,7 +29,8 @@ public final class UnprivilegedCheck {
     /**
      * Runs the check in a child process. Its output is untrusted, because etcd's user can trace that process.
      *
-     * @param environment the environment of this process. Only the agent's settings and {@code PATH} are passed on
+     * @param environment the environment of this process. Only the agent's settings, {@code PATH} and
+     *     {@code COLUMNS} are passed on
      * @param files the environment files that the child needs even if only root can read them
      * @return empty if the unit runs as root, in which case nothing was run
      * @throws IOException if the user is unknown, or the child cannot be started or times out
@@ -47,7 +48,9 @@ public final class UnprivilegedCheck {
         argv.add("--");
         argv.addAll(currentCommandLine());
         Map<String, String> childEnvironment = new HashMap<>(environment);
-        childEnvironment.keySet().removeIf(name -> !name.startsWith("ETCD_AGENT_") && !name.equals("PATH"));
+        childEnvironment
+                .keySet()
+                .removeIf(name -> !name.startsWith("ETCD_AGENT_") && !name.equals("PATH") && !name.equals("COLUMNS"));
         files.forEach(file -> childEnvironment.putAll(EnvironmentFile.export(file)));
         return Optional.of(new Command(argv, TIMEOUT, Optional.of(childEnvironment), Optional.of(Path.of("/"))).run());
     }

@@ -1,4 +1,4 @@
-package io.etcdagent.ctl.terminal;
+package io.etcdagent.protocol.text;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 

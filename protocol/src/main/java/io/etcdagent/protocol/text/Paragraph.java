@@ -1,5 +1,6 @@
-package io.etcdagent.ctl.terminal;
+package io.etcdagent.protocol.text;
 
+import java.io.PrintStream;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -52,9 +53,14 @@ public final class Paragraph {
                 .sum();
     }
 
-    /** Makes a command, a file's name or a row of data count as one word. {@link Terminal} prints it unchanged. */
+    /** Makes a command, a file's name or a row of data count as one word. It is printed unchanged. */
     public static String keepTogether(String text) {
         return text.replace(' ', UNBREAKABLE_SPACE);
+    }
+
+    /** Prints a line without colors, wrapped and escaped. */
+    public static void print(PrintStream out, String text, int columns) {
+        wrap(text, columns).forEach(line -> out.println(Color.render(line, false)));
     }
 
     public static List<String> wrap(List<String> lines, int columns) {

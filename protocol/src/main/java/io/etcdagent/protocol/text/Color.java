@@ -1,10 +1,10 @@
-package io.etcdagent.ctl.terminal;
+package io.etcdagent.protocol.text;
 
 import java.util.HexFormat;
 import java.util.List;
 
 /**
- * A text style. {@link #apply} only wraps text in markers, which {@link Terminal} later replaces with escape sequences
+ * A text style. {@link #apply} only wraps text in markers, which {@link #render} later replaces with escape sequences
  * or removes.
  */
 public enum Color {
@@ -40,7 +40,7 @@ public enum Color {
     }
 
     /** Returns the number of visible characters in the text. */
-    static int width(String text) {
+    public static int width(String text) {
         String visible = render(text, false);
         return visible.codePointCount(0, visible.length());
     }
@@ -49,7 +49,7 @@ public enum Color {
      * Makes a line safe to print, since it may contain untrusted text. Line breaks and tabs become spaces. Characters
      * that could control the terminal or hide text become JSON escapes, so JSON output stays valid.
      */
-    static String render(String line, boolean colorEnabled) {
+    public static String render(String line, boolean colorEnabled) {
         if (isPrintableAscii(line)) {
             return line;
         }
@@ -67,7 +67,7 @@ public enum Color {
                     || codePoint == '\t'
                     || codePoint == Paragraph.UNBREAKABLE_SPACE) {
                 output.append(' ');
-            } else if (KeyFormat.isPrintable(codePoint)) {
+            } else if (isPrintable(codePoint)) {
                 output.appendCodePoint(codePoint);
             } else {
                 for (char unit : Character.toChars(codePoint)) {
@@ -78,6 +78,22 @@ public enum Color {
         // Reset the style, so that a stray marker in untrusted text cannot affect later lines.
         return output.append(colorEnabled && current != PLAIN ? PLAIN.escapeSequence() : "")
                 .toString();
+    }
+
+    /**
+     * Returns whether a character is safe to print. Format characters are not, because they can reverse or hide text.
+     */
+    public static boolean isPrintable(int codePoint) {
+        return switch (Character.getType(codePoint)) {
+            case Character.CONTROL,
+                    Character.FORMAT,
+                    Character.SURROGATE,
+                    Character.PRIVATE_USE,
+                    Character.UNASSIGNED,
+                    Character.LINE_SEPARATOR,
+                    Character.PARAGRAPH_SEPARATOR -> false;
+            default -> true;
+        };
     }
 
     /** Checks whether a line needs no escaping. This is the fast path for listings with millions of lines. */
