@@ -122,8 +122,17 @@ public record ConfigReport(
                         .map(finding -> new ConfigProblem(
                                 finding.blocksRestart(),
                                 finding.message(),
-                                NextStep.join(spelling.spell(finding.nextSteps()))))
+                                joinKeepingCommands(spelling.spell(finding.nextSteps()))))
                         .toList());
+    }
+
+    private static String joinKeepingCommands(List<NextStep> steps) {
+        String text = NextStep.join(steps);
+        for (NextStep step : steps) {
+            String command = step.command();
+            text = command == null ? text : text.replace(": " + command, ": " + Paragraph.keepTogether(command));
+        }
+        return text;
     }
 
     /** Checks the certificates of the connection between the agent and its member. */
