@@ -211,7 +211,8 @@ public final class HealthSummary {
     private static Optional<String> findSharedWork(NextStep step, AgentHost host) {
         if (step.isManual()) {
             // A text that names its own host, such as one end of a link, means the same wherever it comes from.
-            return Optional.of(step.purpose()).filter(text -> words(text).stream().anyMatch(host::isKnownAs));
+            return Optional.of(step.purpose())
+                    .filter(text -> words(text).stream().anyMatch(host::isKnownAs));
         }
         // Each host has its own endpoints and certificates in this command.
         return RemoteSteps.actions(step).stream()

@@ -165,7 +165,8 @@ final class RemoteRestart implements ClusterRestart.Login {
         }
 
         ctl.terminal()
-                .printError("That output is from " + host.name() + ", so any command that it suggests is for that host.");
+                .printError(
+                        "That output is from " + host.name() + ", so any command that it suggests is for that host.");
         ExitCode result = status == ExitCode.REFUSED.code() ? ExitCode.REFUSED : ExitCode.FAILED;
         ctl.json()
                 .setFailure(Failure.of(
