@@ -1,6 +1,7 @@
 package io.etcdagent.protocol;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.protocol.text.Paragraph;
 import java.util.List;
 import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
@@ -263,6 +264,16 @@ public record NextStep(
                 .distinct()
                 .reduce((line, text) -> line + (line.endsWith(".") ? " " : ". ") + text)
                 .orElse("");
+    }
+
+    /** Like {@link #join}, but marks the commands, so that {@link Paragraph} does not wrap them. */
+    public static String joinForTerminal(List<NextStep> steps) {
+        String text = join(steps);
+        for (NextStep step : steps) {
+            String command = step.command();
+            text = command == null ? text : text.replace(": " + command, ": " + Paragraph.keepTogether(command));
+        }
+        return text;
     }
 
     /** Returns whether the step starts an operation of this kind, and has another action after it. */

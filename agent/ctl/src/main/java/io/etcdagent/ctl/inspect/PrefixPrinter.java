@@ -9,6 +9,8 @@ import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.text.Color;
 import io.etcdagent.protocol.text.Paragraph;
@@ -60,7 +62,12 @@ final class PrefixPrinter {
         try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
             source.read(ctl, line -> collect(line, progress));
         }
-        Objects.requireNonNull(usage, "a complete response has the usage");
+        if (usage == null) {
+            throw new CommandException(
+                    ExitCode.FAILED,
+                    Notice.of("The agent is too old to measure the database for this etcd-agentctl.")
+                            .withNext(NextStep.manual("Upgrade the agent, or use the etcd-agentctl on its host")));
+        }
         if (ctl.isJson()) {
             ctl.setResult(new PrefixReport(source.header(), usage, prefixes));
             return ExitCode.OK;

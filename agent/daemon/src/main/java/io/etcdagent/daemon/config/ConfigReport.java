@@ -122,17 +122,8 @@ public record ConfigReport(
                         .map(finding -> new ConfigProblem(
                                 finding.blocksRestart(),
                                 finding.message(),
-                                joinKeepingCommands(spelling.spell(finding.nextSteps()))))
+                                NextStep.joinForTerminal(spelling.spell(finding.nextSteps()))))
                         .toList());
-    }
-
-    private static String joinKeepingCommands(List<NextStep> steps) {
-        String text = NextStep.join(steps);
-        for (NextStep step : steps) {
-            String command = step.command();
-            text = command == null ? text : text.replace(": " + command, ": " + Paragraph.keepTogether(command));
-        }
-        return text;
     }
 
     /** Checks the certificates of the connection between the agent and its member. */

@@ -81,7 +81,7 @@ final class FailureCatalog {
     private static final String DO_NOT_DISABLE_TLS = "Do not disable TLS or replace members to work around this.";
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
-    private static final String DO_NOT_ADD_AGAIN = "Do not run 'etcdctl member add' for a member that is listed.";
+    private static final String DO_NOT_ADD_AGAIN = "Do not add a member by hand that is already listed.";
     private static final Step CHECK_DISK =
             Step.here("Check the kernel log for disk errors", new Shell("dmesg -T | tail -50"));
 
