@@ -148,7 +148,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                 .toList();
         return reports.stream()
                                 .map(report -> report.cluster().id())
-                                .filter(id -> !id.isEmpty())
+                                .filter(Objects::nonNull)
                                 .distinct()
                                 .count()
                         <= 1
