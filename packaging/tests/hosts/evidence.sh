@@ -30,8 +30,12 @@ scenario_evidence_unrelated_change_and_port_in_use() {
         mentions host3 'Undo that change Then start the member: etcd-agentctl start.*ss -ltnp' || return 1
     # After a failed start, the agent keeps trying, and would refuse another.
     assert exits_with 1 ctl host3 start && mentions host3 'Undo that change Wait for the agent' && assert output_lacks 'etcd-agentctl start' &&
-        assert layout_debian host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident
+        assert layout_debian host3 && assert on_host host3 systemctl stop squatter.socket squatter.service && ends_incident || return 1
+    # A start holds no lock. Until the member has settled, the agent would cancel the next scenario's stop.
+    assert await 60 has_no_pending_work host3
 }
+
+has_no_pending_work() { agent_reports_healthy "$1" && ! grep -qF '"id":"pending-work"' <<<"$output"; }
 
 # The agent adopts the wrong CA along with etcd, and needs the right one again to tell the other hosts.
 scenario_evidence_second_mistake_after_wrong_ca() {
