@@ -255,7 +255,7 @@ class RollbackSimulationTest {
             List<NextStep> steps = cluster.advice(cluster.host1);
 
             assertTrue(
-                    steps.get(0).purpose().startsWith("If this host was restored from a snapshot, it must not start"),
+                    steps.get(0).purpose().contains("unless this host was restored from a snapshot"),
                     steps::toString);
             assertEquals(
                     size == 3 ? List.of("host2") : List.of("host2", "host3"),

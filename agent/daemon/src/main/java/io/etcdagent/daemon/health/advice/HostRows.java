@@ -155,7 +155,7 @@ final class HostRows extends Rows {
         return Plan.of(
                 RepairAction.START,
                 start.withPurpose(
-                        "If this host was restored from a snapshot, it must not start first. Otherwise, to start it"),
+                        "To start the member, unless this host was restored from a snapshot"),
                 Steps.START
                         .withPurpose(
                                 "If this host was restored, its vote could erase writes. To start first those that were not")
