@@ -104,12 +104,16 @@ scenario_cause_is_other_authority() {
 scenario_cause_is_start_timeout() {
     assert make_leader host1 || return 1
     assert forget_setup host3 || return 1
+    # systemd's timers can be 250 ms late, which is enough for etcd. So it is kept waiting for its database.
+    assert on_host host3 systemctl stop etcd || return 1
+    assert on_host host3 systemd-run -q --unit slow-start flock "$(data_directory)/member/snap/db" sleep 600 || return 1
     start_with_drop_in '[Service]' TimeoutStartSec=20ms Restart=always RestartSec=3 || return 1
     assert start_agent host3 || return 1
     shows_first_screen host1 'its start timed out' || return 1
     shows_first_screen host3 'aise TimeoutStartSec=' || return 1
     # Every phase of the loop has the same cause.
     for _ in $(seq 15); do assert first_screen_mentions host3 'its start timed out' || fail "$output" || return 1; done
+    assert on_host host3 systemctl stop slow-start || return 1
     assert add_drop_in host3 etcd.service '[Service]' TimeoutStartSec=90 Restart=always || return 1
     ends_incident
 }
