@@ -55,17 +55,12 @@ final class DataApi implements AgentApi.Data {
                                 .map(Notice.of("Cannot read from etcd: permission denied.")::withDetail)
                                 .orElse(notice),
                         e);
-            case COMPACTED -> {
-                String retry = e.oldestRevision().isPresent()
-                        ? "Retry without a revision, or with revision "
-                                + e.oldestRevision().getAsLong() + " or later."
-                        : "Retry without a revision.";
-                yield ProblemType.COMPACTED.toException(
+            case COMPACTED ->
+                ProblemType.COMPACTED.toException(
                         Notice.of("The requested revision has been compacted.")
                                 .withDetail("Any output above is incomplete.")
-                                .withDetail(retry),
+                                .withDetail("Retry without a revision, or with a later one."),
                         e);
-            }
             case DAMAGED -> {
                 // A file that etcd keeps writing cannot be proven damaged, but a copy can.
                 Path copy = Path.of("damaged.db");

@@ -216,7 +216,7 @@ public final class DataReader {
 
     void keys(KeysQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         PageRequest range = prefixRange(query.prefix(), query.revision(), query.stale(), query.keysOnly());
-        runScanner(openerOf(range, output), range, output, (scanner, lines) -> {
+        runScanner(openerOf(range, output), output, (scanner, lines) -> {
             lines.writeHeader(scanner.header());
             lines.writeTrailer(scanner.scan((key, hasValue) -> lines.writeKey(key, hasValue, query.valueBytes())));
         });
@@ -224,7 +224,7 @@ public final class DataReader {
 
     void key(KeyQuery query, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), false);
-        runScanner(openerOf(request, output), request, output, (scanner, lines) -> {
+        runScanner(openerOf(request, output), output, (scanner, lines) -> {
             // Nothing is written before the result is known, so that a failure still gets an error status.
             InspectHeader header = scanner.header();
             if (scanner.scan((key, hasValue) -> lines.writeKeyResponse(header, key, hasValue, query.valueBytes()))
@@ -243,7 +243,7 @@ public final class DataReader {
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         damage.requireNone();
         PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), true);
-        runScanner(openerOf(request, output), request, output, (scanner, lines) -> {
+        runScanner(openerOf(request, output), output, (scanner, lines) -> {
             if (!isLocal(scanner.member())) {
                 throw new EtcdException(
                         EtcdException.Kind.UNREACHABLE,
@@ -290,14 +290,13 @@ public final class DataReader {
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         // Unlike the keys, the sizes are this member's own, so no other member can answer in its place.
         damage.requireNone();
-        PageRequest range = prefixRange(query.prefix(), query.revision(), true, false);
         // A member without a leader is read anyway, because the sizes are also needed during an outage.
         EtcdFailover.Call<KeyScanner> opener = (member, timeout) -> {
             boolean stale = query.stale() || member.status(timeout).leader().isNone();
             return openerOf(prefixRange(query.prefix(), query.revision(), stale, false), output)
                     .apply(member, timeout);
         };
-        runScanner(opener, range, output, (scanner, lines) -> {
+        runScanner(opener, output, (scanner, lines) -> {
             MemberStatus status = scanner.member().status(CALL_TIMEOUT);
             lines.writeHeader(scanner.header());
             UsageReader usage = new UsageReader(query, scanner, status, local, output, lines, nanoClock);
@@ -440,8 +439,7 @@ public final class DataReader {
                 throws EtcdException, ClientDisconnectedException, TooManyReadsException;
     }
 
-    private void runScanner(
-            EtcdFailover.Call<KeyScanner> opener, PageRequest range, Output output, ResponseWriter writer)
+    private void runScanner(EtcdFailover.Call<KeyScanner> opener, Output output, ResponseWriter writer)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         runWithPermit(() -> {
             JsonLinesWriter lines = new JsonLinesWriter(output);
@@ -450,18 +448,8 @@ public final class DataReader {
             } catch (EtcdException e) {
                 // Flush, so that the problem line follows everything written so far.
                 lines.flush();
-                throw e.kind() == EtcdException.Kind.COMPACTED ? withOldestRevision(e, range.from()) : e;
+                throw e;
             }
         });
-    }
-
-    /** Adds the oldest available revision to the exception, provided that the user may watch the keys. */
-    private EtcdException withOldestRevision(EtcdException compacted, byte[] prefix) {
-        try {
-            return compacted.withOldestRevision(
-                    members.call(CALL_TIMEOUT, (member, timeout) -> member.oldestRevision(prefix, timeout)));
-        } catch (EtcdException e) {
-            return compacted;
-        }
     }
 }

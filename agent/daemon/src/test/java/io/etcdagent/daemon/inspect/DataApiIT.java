@@ -103,7 +103,7 @@ final class DataApiIT {
     }
 
     @Test
-    void keys_compactedRevision_reportsOldestRevision(TestAgents agents) throws Exception {
+    void keys_compactedRevision_reportsCompaction(TestAgents agents) throws Exception {
         try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
             TestAgent agent = agents.get(0);
             writer.put("/history", "1").flush();
@@ -114,7 +114,7 @@ final class DataApiIT {
             String listError = expectProblem(() -> KeyListing.fetch(
                             agent, KeyListing.prefixQuery("/history").revision(oldestRevision - 1)))
                     .detail();
-            assertTrue(listError.contains("with revision " + oldestRevision + " or later"), listError);
+            assertTrue(listError.contains("The requested revision has been compacted."), listError);
         }
     }
 

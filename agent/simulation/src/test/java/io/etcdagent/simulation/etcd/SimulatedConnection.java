@@ -467,11 +467,6 @@ public final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public long oldestRevision(byte[] prefix, Duration timeout) {
-        throw notSimulated();
-    }
-
-    @Override
     public List<LeaseId> leases(Duration timeout) {
         throw notSimulated();
     }

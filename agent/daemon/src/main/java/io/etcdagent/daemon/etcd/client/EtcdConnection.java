@@ -136,13 +136,6 @@ public interface EtcdConnection {
     Optional<KeyPage> readPage(PageRequest request, int maxBytes, Duration timeout, Consumer<Runnable> canceller)
             throws EtcdException;
 
-    /**
-     * Returns the revision of the latest compaction, or 0 if there has been none.
-     *
-     * @param prefix keys that the user may read. Unless one has changed, the call times out instead of returning 0
-     */
-    long oldestRevision(byte[] prefix, Duration timeout) throws EtcdException;
-
     /** Lists the leases on this member. Requires etcd 3.3 or later. */
     List<LeaseId> leases(Duration timeout) throws EtcdException;
 

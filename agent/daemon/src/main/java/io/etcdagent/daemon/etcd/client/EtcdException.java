@@ -4,7 +4,6 @@ import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.grpc.StatusRuntimeException;
 import java.util.Objects;
 import java.util.Optional;
-import java.util.OptionalLong;
 import org.jspecify.annotations.Nullable;
 
 /** Thrown when a call to etcd fails. The message is a short cause that callers embed in their own messages. */
@@ -37,7 +36,6 @@ public final class EtcdException extends Exception {
     }
 
     private final Kind kind;
-    private final long oldestRevision;
     private final @Nullable String remedy;
 
     public EtcdException(Kind kind, String message) {
@@ -45,35 +43,23 @@ public final class EtcdException extends Exception {
     }
 
     public EtcdException(Kind kind, String message, @Nullable Throwable cause) {
-        this(kind, message, cause, 0, null);
+        this(kind, message, cause, null);
     }
 
-    private EtcdException(
-            Kind kind, String message, @Nullable Throwable cause, long oldestRevision, @Nullable String remedy) {
+    private EtcdException(Kind kind, String message, @Nullable Throwable cause, @Nullable String remedy) {
         super(message, cause);
         this.kind = kind;
-        this.oldestRevision = oldestRevision;
         this.remedy = remedy;
     }
 
     /** Returns a {@link Kind#PERMISSION_DENIED} error whose message ends with the remedy. */
     public static EtcdException permissionDenied(String message, String remedy, @Nullable Throwable cause) {
-        return new EtcdException(Kind.PERMISSION_DENIED, message + ". " + remedy, cause, 0, remedy);
+        return new EtcdException(Kind.PERMISSION_DENIED, message + ". " + remedy, cause, remedy);
     }
 
     /** Returns instructions for granting the missing permission, without a trailing period. */
     public Optional<String> remedy() {
         return Optional.ofNullable(remedy);
-    }
-
-    /** Returns a copy that carries the oldest revision available after a compaction, or 0 if unknown. */
-    public EtcdException withOldestRevision(long revision) {
-        return new EtcdException(kind, getMessage(), this, revision, remedy);
-    }
-
-    /** Returns the oldest available revision, if this is a compaction error and etcd reported it. */
-    public OptionalLong oldestRevision() {
-        return oldestRevision > 0 ? OptionalLong.of(oldestRevision) : OptionalLong.empty();
     }
 
     /** Returns the message, which is never null. */

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.etcd.grpc;
 
+import static io.etcdagent.daemon.etcd.grpc.Credentials.RequiredPermission.AGENT_KEYS;
+
 import com.google.protobuf.ByteString;
 import com.google.protobuf.UnknownFieldSet;
 import io.etcd.jetcd.api.WatchCreateRequest;
@@ -12,8 +14,6 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.KeyPage;
 import io.etcdagent.daemon.etcd.client.RawMarshaller;
 import io.etcdagent.daemon.etcd.client.WatchBatch;
-import io.etcdagent.daemon.etcd.grpc.Credentials.RequiredPermission;
-import io.etcdagent.daemon.etcd.grpc.RpcInvoker.BlockingRead;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.grpc.CallOptions;
 import io.grpc.Channel;
@@ -22,7 +22,6 @@ import io.grpc.ClientInterceptors;
 import io.grpc.Metadata;
 import io.grpc.MethodDescriptor;
 import io.grpc.StatusRuntimeException;
-import io.grpc.stub.BlockingClientCall;
 import io.grpc.stub.ClientCalls;
 import io.grpc.stub.MetadataUtils;
 import io.grpc.stub.StreamObserver;
@@ -31,14 +30,13 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
 /** A watch on a dedicated gRPC stream, so that canceling the stream also removes the watcher on the server. */
 final class EtcdWatch {
 
-    /** How long the login for an asynchronous watch may take. The watch itself never times out. */
+    /** How long the login for a watch may take. The watch itself never times out. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
 
     /** The most keys passed to a listener at once. It bounds memory use: deleting a prefix yields an event per key. */
@@ -67,32 +65,19 @@ final class EtcdWatch {
 
     private final RpcInvoker invoker;
     private final String action;
-    private final RequiredPermission permission;
     private final WatchRequest request;
     private final @Nullable String token;
     private final Channel channel;
 
-    /**
-     * Prepares the request, and logs in if necessary.
-     *
-     * @param action the name of the call in error messages
-     */
-    private EtcdWatch(
-            RpcInvoker invoker,
-            String action,
-            RequiredPermission permission,
-            byte[] prefix,
-            long fromRevision,
-            Deadline loginDeadline)
-            throws EtcdException {
+    /** Prepares the request, and logs in if necessary. */
+    private EtcdWatch(RpcInvoker invoker, String prefix) throws EtcdException {
         this.invoker = invoker;
-        this.action = action;
-        this.permission = permission;
+        this.action = "watch on " + prefix;
+        byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
         this.request = WatchRequest.newBuilder()
                 .setCreateRequest(WatchCreateRequest.newBuilder()
-                        .setKey(ByteString.copyFrom(prefix))
-                        .setRangeEnd(ByteString.copyFrom(KeyPage.prefixEnd(prefix)))
-                        .setStartRevision(fromRevision)
+                        .setKey(ByteString.copyFrom(prefixBytes))
+                        .setRangeEnd(ByteString.copyFrom(KeyPage.prefixEnd(prefixBytes)))
                         .setProgressNotify(true)
                         .setUnknownFields(FRAGMENT))
                 .build();
@@ -101,22 +86,18 @@ final class EtcdWatch {
         Metadata headers = new Metadata();
         headers.put(Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER), "true");
         try {
-            this.token = invoker.tokenForStream(loginDeadline);
+            this.token = invoker.tokenForStream(Deadline.after(LOGIN_TIMEOUT, System::nanoTime));
             this.channel = ClientInterceptors.intercept(
                     invoker.channel(token), MetadataUtils.newAttachHeadersInterceptor(headers));
         } catch (StatusRuntimeException e) {
-            throw invoker.errors().map(action, permission, Optional.empty(), e);
+            throw invoker.errors().map(action, AGENT_KEYS, Optional.empty(), e);
         }
     }
 
     /** Implements {@code EtcdConnection.watch}. */
     static Watch listen(RpcInvoker invoker, String prefix, WatchListener listener) {
-        String action = "watch on " + prefix;
         try {
-            byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
-            Deadline loginDeadline = Deadline.after(LOGIN_TIMEOUT, System::nanoTime);
-            EtcdWatch watch =
-                    new EtcdWatch(invoker, action, RequiredPermission.AGENT_KEYS, prefixBytes, 0, loginDeadline);
+            EtcdWatch watch = new EtcdWatch(invoker, prefix);
             AsyncWatch asyncWatch = watch.new AsyncWatch(listener);
             ClientCalls.asyncBidiStreamingCall(asyncWatch.call, asyncWatch).onNext(watch.request);
             return asyncWatch;
@@ -126,52 +107,13 @@ final class EtcdWatch {
         }
     }
 
-    /**
-     * Implements {@code EtcdConnection.oldestRevision}. etcd reports that revision only when it cancels a watch that
-     * starts at a compacted revision.
-     */
-    static long readOldestRevision(RpcInvoker invoker, byte[] prefix, Duration timeout) throws EtcdException {
-        Deadline deadline = Deadline.after(timeout, System::nanoTime);
-        EtcdWatch watch = new EtcdWatch(invoker, "watch", RequiredPermission.USER_DATA, prefix, 1, deadline);
-        BlockingClientCall<WatchRequest, WatchBatch> call =
-                ClientCalls.blockingBidiStreamingCall(watch.channel, METHOD, OPTIONS);
-        try {
-            // The first response only confirms the watch.
-            watch.readResponse(() -> {
-                // Blocks until the channel is connected.
-                call.write(watch.request, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
-                return call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
-            });
-            watch.readResponse(() -> call.read(deadline.remaining().toNanos(), TimeUnit.NANOSECONDS));
-            return 0;
-        } catch (EtcdException e) {
-            return e.oldestRevision().orElseThrow(() -> e);
-        } finally {
-            call.cancel("watch closed", null);
-        }
-    }
-
-    private void readResponse(BlockingRead<WatchBatch> read) throws EtcdException {
-        try {
-            WatchBatch batch = RpcInvoker.await(read);
-            if (batch == null) {
-                throw canceledException(END_OF_STREAM);
-            }
-            if (batch.metadata().getCanceled()) {
-                throw canceledException(batch.metadata());
-            }
-        } catch (StatusRuntimeException e) {
-            throw toException(e);
-        }
-    }
-
     private EtcdException toException(Throwable cause) {
-        return recordAuthError(invoker.errors().map(action, permission, Optional.empty(), cause));
+        return recordAuthError(invoker.errors().map(action, AGENT_KEYS, Optional.empty(), cause));
     }
 
     private EtcdException canceledException(WatchResponse response) {
         return recordAuthError(invoker.errors()
-                .mapWatchCanceled(action, permission, response.getCompactRevision(), response.getCancelReason()));
+                .mapWatchCanceled(action, AGENT_KEYS, response.getCompactRevision(), response.getCancelReason()));
     }
 
     /** Forces a login before the next watch if the error was caused by a missing or invalid token. */

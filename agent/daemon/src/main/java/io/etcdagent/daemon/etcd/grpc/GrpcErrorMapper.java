@@ -98,7 +98,7 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
                 .anyMatch(reason::contains);
         return denied
                 ? permissionDenied(detail, credentials.remedy(permission, reason), null)
-                : exception(Kind.COMPACTED, detail, null).withOldestRevision(compactRevision);
+                : exception(Kind.COMPACTED, detail, null);
     }
 
     EtcdException exception(Kind kind, String detail, @Nullable Throwable cause) {

@@ -342,11 +342,6 @@ final class GrpcEtcdConnection implements EtcdConnection {
     }
 
     @Override
-    public long oldestRevision(byte[] prefix, Duration timeout) throws EtcdException {
-        return EtcdWatch.readOldestRevision(rpc, prefix, timeout);
-    }
-
-    @Override
     public Watch watch(String prefix, WatchListener listener) {
         return EtcdWatch.listen(rpc, prefix, listener);
     }
