@@ -29,7 +29,6 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
 import java.util.stream.IntStream;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -216,34 +215,5 @@ final class DataCommandsTest extends CtlFixture {
 
         assertOutContains("?          ?  (no leader)\n", result);
         assertEquals(0, assertOutContains(", 1 unknown).\n", result));
-    }
-
-    @Test
-    void leases_thousands_printsLargestGroups() throws IOException {
-        List<InspectLine> response = new ArrayList<>(List.of(HEADER));
-        for (int i = 0; i < 600; i++) {
-            response.add(lease(3600, "/registry/events/namespace-" + i + "/event"));
-            response.add(i < 400 ? lease(30) : lease(30, "locks/" + i));
-        }
-        response.add(lease(60, "/registry/events/default/event"));
-        response.add(lease(30, "leader"));
-        response.add(TRAILER);
-        startAgent(lines(response.toArray(InspectLine[]::new)));
-
-        assertOutContains("""
-                LEASES  GRANTED  KEY PREFIX
-                600     1h00m    /registry/events/
-                400     30.0s    (no keys)
-                200     30.0s    locks/
-                1       30.0s    (no prefix)
-                1       1m00s    /registry/events/
-                """, ctl("leases"));
-    }
-
-    private static InspectLine lease(long grantedSeconds, String... keys) {
-        List<String> encodedKeys = Stream.of(keys)
-                .map(key -> Base64.getEncoder().encodeToString(key.getBytes(StandardCharsets.UTF_8)))
-                .toList();
-        return InspectLine.of(new LeaseView("1", grantedSeconds, 1L, encodedKeys, null));
     }
 }

@@ -108,7 +108,7 @@ final class KeyPrinter {
             }
         });
         if (!ctl.isJson()) {
-            summary.lines().forEach(terminal::printBuffered);
+            terminal.printBuffered(summary.describe());
         }
         return ExitCode.OK;
     }
