@@ -556,24 +556,6 @@ paths:
               schema: { $ref: "#/components/schemas/RolloutView" }
         default: { $ref: "#/components/responses/Problem" }
 
-  /v1/rollouts/{id}/events:
-    parameters:
-      - $ref: "#/components/parameters/RolloutId"
-    get:
-      operationId: rolloutEventsById
-      x-role: observe
-      summary: Stream the state of a rollout until it finishes or is paused
-      description: |
-        Works like /v1/rollouts/current/events, but never sends the state of another rollout. If the last state is still
-        running, repeat the request.
-      responses:
-        "200":
-          description: The stream.
-          content:
-            application/x-ndjson:
-              schema: { $ref: "#/components/schemas/RolloutView" }
-        default: { $ref: "#/components/responses/Problem" }
-
   /v1/backups:
     get:
       operationId: backups
@@ -998,7 +980,7 @@ components:
         id: { type: string }
         kind: { type: string, description: An OperationKind or a RolloutKind., examples: [restart, defragment] }
         state: { type: string, description: The OperationState or RolloutState at the time of the refusal., examples: [running, paused] }
-        location: { type: string, format: uri-reference, description: The path of the resource. Append /events to follow it. }
+        location: { type: string, format: uri-reference, description: The path of the resource. Append /events to follow an operation. }
 
     Verdict:
       description: |

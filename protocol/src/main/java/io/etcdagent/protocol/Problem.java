@@ -33,7 +33,7 @@ public record Problem(
      *
      * @param kind the wire name of the {@link OperationKind} or {@link RolloutKind}
      * @param state the wire name of the {@link OperationState} or {@link RolloutState} at the time of the refusal
-     * @param location the path of the resource. Append {@code /events} to follow it
+     * @param location the path of the resource. Append {@code /events} to follow an operation
      */
     @Json
     public record ConflictView(String id, String kind, String state, String location) {

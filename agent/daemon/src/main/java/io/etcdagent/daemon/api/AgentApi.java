@@ -216,9 +216,6 @@ public record AgentApi(
          * @return an action that unsubscribes
          */
         Runnable followRollout(Subscriber<? super RolloutView> subscriber) throws ApiException;
-
-        /** Like {@link #followRollout(Subscriber)}, but sends only the states of the rollout with the given ID. */
-        Runnable followRollout(String id, Subscriber<? super RolloutView> subscriber) throws ApiException;
     }
 
     /** Accesses the coordination state in etcd. Requires a quorum. */

@@ -114,9 +114,8 @@ public final class AgentRoutes {
                 events(
                         Routes.ROLLOUT_EVENTS,
                         request -> new Response.Events<RolloutView>(agent.rollouts()::followRollout)),
-                // The first matching route wins, so the routes by ID must follow the routes for the current rollout.
+                // The first matching route wins, so the route by ID must follow that of the current rollout.
                 get(ROLLOUT_BY_ID, request -> agent.rollouts().rollout(request.pathVariable("id"))),
-                events(ROLLOUT_BY_ID + Routes.EVENTS, this::rolloutEvents),
                 get(Routes.BACKUPS, request -> agent.backups().get()),
                 new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
                 new Route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
@@ -245,11 +244,6 @@ public final class AgentRoutes {
         RolloutView rollout =
                 agent.rollouts().startRollout(body, idempotencyKey(request, body, body.dryRun()), request.caller());
         return accepted(rollout, Routes.rollout(rollout.id()), body.dryRun());
-    }
-
-    private Response rolloutEvents(Request request) {
-        String id = request.pathVariable("id");
-        return new Response.Events<RolloutView>(subscriber -> agent.rollouts().followRollout(id, subscriber));
     }
 
     private Response startBackup(Request request) throws ApiException {

@@ -108,13 +108,6 @@ final class RolloutsApi implements AgentApi.Rollouts {
         return rollouts.subscribe(subscription::send);
     }
 
-    @Override
-    public Runnable followRollout(String id, Subscriber<? super RolloutView> subscriber) throws ApiException {
-        RolloutSubscription subscription = new RolloutSubscription(id, subscriber);
-        subscription.send(rollout(id));
-        return rollouts.subscribe(subscription::sendUnlessReplaced);
-    }
-
     /** A client's subscription to one rollout. */
     static final class RolloutSubscription {
 
@@ -133,26 +126,12 @@ final class RolloutsApi implements AgentApi.Rollouts {
          * replaced. Skips outdated updates, which the agent may have read before the subscription started.
          */
         void send(RolloutView rollout) {
-            update(rollout, true);
-        }
-
-        /**
-         * Like {@link #send}, but if the rollout has been replaced, completes the stream without sending the new
-         * rollout.
-         */
-        void sendUnlessReplaced(RolloutView rollout) {
-            update(rollout, rollout.id().equals(id));
-        }
-
-        private void update(RolloutView rollout, boolean shouldSend) {
             if (ended || rollout.revision() < lastRevision) {
                 return;
             }
             lastRevision = rollout.revision();
             ended = !rollout.id().equals(id) || rollout.isIdle();
-            if (shouldSend) {
-                subscriber.onNext(rollout);
-            }
+            subscriber.onNext(rollout);
             if (ended) {
                 subscriber.onComplete();
             }

@@ -226,9 +226,4 @@ public final class FakeAgentApi
         rolloutSubscriptions.add(new Subscription<>(subscriber, closed));
         return closed::countDown;
     }
-
-    @Override
-    public Runnable followRollout(String id, Response.Subscriber<? super RolloutView> subscriber) {
-        return followRollout(subscriber);
-    }
 }

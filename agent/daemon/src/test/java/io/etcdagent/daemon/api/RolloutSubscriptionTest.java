@@ -77,16 +77,4 @@ final class RolloutSubscriptionTest {
                         rollout(6, "r3", RolloutState.RUNNING, RolloutMemberState.PENDING),
                         rollout(7, "r3", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED)));
     }
-
-    @Test
-    void sendUnlessReplaced_newerRollout_completesStreamWithoutIt() {
-        RolloutsApi.RolloutSubscription subscription = new RolloutsApi.RolloutSubscription("r2", subscriber);
-
-        subscription.sendUnlessReplaced(rollout(5, "r2", RolloutState.RUNNING, RolloutMemberState.PENDING));
-        subscription.sendUnlessReplaced(rollout(3, "r1", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED));
-        subscription.sendUnlessReplaced(rollout(6, "r2", RolloutState.RUNNING, RolloutMemberState.RUNNING));
-        subscription.sendUnlessReplaced(rollout(9, "r3", RolloutState.SUCCEEDED, RolloutMemberState.SUCCEEDED));
-
-        assertEquals(List.of("r2 running", "r2 running", "end"), events);
-    }
 }
