@@ -21,7 +21,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Stores rollouts in etcd, with one key per rollout and a pointer key that names the latest one.
@@ -47,16 +46,11 @@ public final class RolloutStore {
             (pointer, name) -> FieldRules.require(
                     "id", FieldRules.isId(pointer.id()) && !pointer.id().equals(name)));
 
-    private record ParsedRollout(KeyValue source, Rollout rollout) {}
-
     private final EtcdFailover etcd;
     private final SharedState cache;
     private final Keys keys;
     private final Duration callTimeout;
     private final Time time;
-
-    /** The rollout that was parsed last, cached because an idle agent polls the same one every few seconds. */
-    private volatile @Nullable ParsedRollout lastParsed;
 
     public RolloutStore(EtcdFailover etcd, SharedState cache, Keys keys, Duration callTimeout, Time time) {
         this.etcd = etcd;
@@ -129,17 +123,12 @@ public final class RolloutStore {
                 "Cannot read the rollout", () -> parse(etcd.get(keys.rollout(id), callTimeout)));
     }
 
-    private Optional<Rollout> parse(Optional<KeyValue> stored) throws CoordinationException {
+    private static Optional<Rollout> parse(Optional<KeyValue> stored) throws CoordinationException {
         if (stored.isEmpty()) {
             return Optional.empty();
         }
         KeyValue key = stored.get();
-        ParsedRollout parsed = lastParsed;
-        if (parsed == null || !parsed.source().equals(key)) {
-            parsed = new ParsedRollout(key, read(key).withoutSteps().withRevision(key.modRevision()));
-            lastParsed = parsed;
-        }
-        return Optional.of(parsed.rollout());
+        return Optional.of(read(key).withoutSteps().withRevision(key.modRevision()));
     }
 
     /**
