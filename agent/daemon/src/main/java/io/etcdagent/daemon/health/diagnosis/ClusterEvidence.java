@@ -23,12 +23,6 @@ final class ClusterEvidence {
         return ConditionResult.metIfPresent(evidence.cluster().dataLoss().cluster());
     }
 
-    static ConditionResult memberAbsent(Evidence evidence) {
-        return ConditionResult.metIfPresent(evidence.cluster().allMembers().stream()
-                .flatMap(member -> ClusterSentences.describeAbsence(evidence.cluster(), member).stream())
-                .reduce((first, second) -> first + " " + second));
-    }
-
     /** Met if the handshake fails for a reason that the agent's own settings cannot explain. */
     static ConditionResult serverTlsFault(Evidence evidence) {
         return ConditionResult.metIfPresent(connectionFailure(evidence)

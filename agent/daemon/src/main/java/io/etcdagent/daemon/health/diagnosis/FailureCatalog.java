@@ -561,10 +561,6 @@ final class FailureCatalog {
                     .unless(Evidence::noServingVoter, ClusterEvidence::twoClusters)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
                     .build("Do not raise the quota until you know what is using the space."),
-            failure(DiagnosisId.MEMBER_ABSENT, DEGRADED)
-                    .provenBy(ClusterEvidence::memberAbsent)
-                    .describe("Another member has been down for a long time, which blocks restarts.")
-                    .build("Do not remove the member if it can still be started."),
 
             // Exits without a more specific diagnosis
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)

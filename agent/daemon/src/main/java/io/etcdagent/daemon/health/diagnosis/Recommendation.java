@@ -27,7 +27,6 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
             DiagnosisId.TWO_CLUSTERS,
             DiagnosisId.LOST_WRITES,
             DiagnosisId.MEMBER_NOT_STARTED,
-            DiagnosisId.MEMBER_ABSENT,
             DiagnosisId.NO_QUORUM,
             DiagnosisId.QUORUM_UNKNOWN,
             DiagnosisId.CORRUPT,
