@@ -489,11 +489,7 @@ final class FailureCatalog {
                             "A member that was removed and added again has a new ID. etcd starts with the wrong ID if it uses the old data or the data of another member.")
                     .build("Do not run two members on copies of the same data.", OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_NOT_STARTED, DEGRADED)
-                    .logPatterns("re-configuration failed due to not enough started members")
-                    .logPatterns("rejecting member (?:add|remove|promote).*not enough healthy members")
-                    .logPatterns("not enough started members, rejecting")
-                    .logPatterns("started member will be less than quorum")
-                    .definedBy(Evidence::unstartedMember)
+                    .provenBy(Evidence::unstartedMember)
                     .describe("A member was added but never started, which blocks restarts and recoveries.")
                     .build("Do not stop another member until this is resolved.", OPERATOR_DECISION),
 
