@@ -27,7 +27,6 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.health.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.health.resources.Thresholds;
@@ -454,7 +453,6 @@ final class FailureCatalog {
                     .describe("{member} could not join, because it reached none of its peers.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
                     .nextStep(Step.here("To check the peers", Show.CAUSE).on(Place.OTHER_HOSTS))
-                    .nextStep("Test the connection from this host", FailureCatalog::contactPeer)
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing."),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(ClusterEvidence::twoClusters)
@@ -712,15 +710,6 @@ final class FailureCatalog {
                 .collect(Collectors.joining(" "));
         return new Shell("for host in " + (hosts.isEmpty() ? "NAME" : hosts)
                 + "; do getent ahosts $host >/dev/null || echo $host does not resolve; done");
-    }
-
-    private static Shell contactPeer(Evidence evidence) {
-        String peer = evidence.localConfig().stream()
-                .flatMap(config -> config.initialPeers().keySet().stream())
-                .map(url -> Redaction.redactUrls(url.toString()))
-                .findFirst()
-                .orElse("https://PEER:2380");
-        return new Shell("curl -k " + ShellWords.quote(peer + "/members"));
     }
 
     private static List<Step> correctUnit(Evidence evidence) {

@@ -185,8 +185,7 @@ final class QuotationTest {
     @CsvSource({
         "error validating peerURLs x: member count is unequal, only the list has http://127.0.0.3:2380.",
         "error validating peerURLs x, only the setting has http://***@old:2380;",
-        "failed to resolve URL Host, for host in 127.0.0.1 127.0.0.2 old; do getent",
-        "cannot fetch cluster info from peer urls, curl -k http://127.0.0.2:2380/members"
+        "failed to resolve URL Host, for host in 127.0.0.1 127.0.0.2 old; do getent"
     })
     void diagnose_failedJoin_printsKnownValues(String error, String expected) {
         String report = EvidenceFixture.diagnose(failed("exit-code", 1)
