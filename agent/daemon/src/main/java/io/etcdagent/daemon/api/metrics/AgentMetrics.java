@@ -129,28 +129,24 @@ public final class AgentMetrics {
                 "etcd_agent_cluster_failure_tolerance_members",
                 cluster.failureTolerance().members());
         Map<Member, MemberStatus> statuses = cluster.statusByMember();
-        double commitIndex = statuses.values().stream()
-                .mapToDouble(status -> unsignedToDouble(status.raftIndex()))
-                .max()
-                .orElse(0);
         for (Member member : list.members()) {
             String name = member.name();
             String id = member.id().hex();
             page.put("etcd_agent_member_rolled_back", cluster.isReportedAsRolledBack(member), name, id);
             Optional.ofNullable(statuses.get(member))
-                    .ifPresent(status -> writeMemberStatus(page, status, commitIndex, name, id));
+                    .ifPresent(status -> writeMemberStatus(page, status, cluster.maxCommitIndex(), name, id));
         }
     }
 
     private static void writeMemberStatus(
-            PrometheusText page, MemberStatus status, double commitIndex, String name, String id) {
+            PrometheusText page, MemberStatus status, long commitIndex, String name, String id) {
         page.put("etcd_agent_member_info", 1, name, id, status.version());
         page.put("etcd_agent_member_is_leader", status.isLeader(), name, id);
         page.put("etcd_agent_member_db_size_bytes", status.dbSize(), name, id);
         page.put("etcd_agent_member_db_size_in_use_bytes", status.dbSizeInUse(), name, id);
         // An applied index of 0 is treated as not reported.
         if (status.raftAppliedIndex() != 0) {
-            double applied = unsignedToDouble(status.raftAppliedIndex());
+            long applied = status.raftAppliedIndex();
             page.put("etcd_agent_member_raft_lag_entries", Math.max(0, commitIndex - applied), name, id);
         }
     }
@@ -159,11 +155,6 @@ public final class AgentMetrics {
         return cluster.observation(member)
                 .map(observation -> observation.member().name())
                 .orElse("");
-    }
-
-    /** Converts an unsigned 64-bit integer. */
-    static double unsignedToDouble(long bits) {
-        return bits >= 0 ? (double) bits : (bits >>> 1) * 2.0;
     }
 
     static void writeMeasurements(PrometheusText page, NodeMeasurements measurements) {

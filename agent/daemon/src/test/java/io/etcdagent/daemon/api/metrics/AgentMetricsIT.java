@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.api.metrics;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.backup.Backups.BackupStatus;
@@ -165,13 +164,6 @@ class AgentMetricsIT {
         String expiry = "etcd_agent_certificate_expiry_timestamp_seconds";
         assertEquals(300, exposition.value(expiry, "path", "/pki/ca.pem"));
         assertEquals(100, exposition.value(expiry, "path", "/pki/chain.pem"));
-    }
-
-    @Test
-    void unsignedToDouble_negativeLong_returnsPositiveValue() {
-        assertEquals(0x1p63, AgentMetrics.unsignedToDouble(Long.MIN_VALUE));
-        assertEquals(7, AgentMetrics.unsignedToDouble(7));
-        assertTrue(AgentMetrics.unsignedToDouble(-1) > 1.8e19);
     }
 
     private Exposition parsePage() {
