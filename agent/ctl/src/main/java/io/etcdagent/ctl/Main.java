@@ -113,23 +113,6 @@ public final class Main {
 
     private static final List<String> EVERYDAY_OPTIONS = List.of("--host", "--output");
 
-    /**
-     * The commands that change something, but have no question for {@code --yes} to answer. They accept and ignore it, so
-     * that scripts need not know which commands ask. It is never the consent to a loss.
-     */
-    private static final Set<String> IGNORING_YES = Set.of(
-            "restore",
-            "rebuild",
-            "accept-rollback",
-            "stop",
-            "start",
-            "snapshot",
-            "cancel",
-            "backup now",
-            "rollout pause",
-            "rollout resume",
-            "rollout abort");
-
     /** Matches {@code -o json} in any of its spellings, in arguments that are each enclosed in line feeds. */
     private static final Pattern JSON_OPTION = Pattern.compile("\n(-y?o|--output)[=\n]?(?i:json)\n");
 
@@ -297,7 +280,6 @@ public final class Main {
                         Objects.requireNonNull(commandLine.getSubcommands().get(name)));
             }
         });
-        addIgnoredYes(commandLine, "");
         shortenHelp(commandLine);
         return commandLine
                 .registerConverter(Duration.class, Main::parseDuration)
@@ -309,17 +291,6 @@ public final class Main {
                 .setErr(new PrintWriter(ctl.terminal().err(), true, StandardCharsets.UTF_8))
                 .setExecutionStrategy(this::execute)
                 .setParameterExceptionHandler(this::reportUsageError);
-    }
-
-    private static void addIgnoredYes(CommandLine parent, String prefix) {
-        parent.getSubcommands().forEach((name, command) -> {
-            if (IGNORING_YES.contains(prefix + name)) {
-                command.getCommandSpec()
-                        .addOption(
-                                OptionSpec.builder("-y", "--yes").hidden(true).build());
-            }
-            addIgnoredYes(command, name + " ");
-        });
     }
 
     /** Adds the gates that can be overridden to the help of the command, if it starts an operation. */

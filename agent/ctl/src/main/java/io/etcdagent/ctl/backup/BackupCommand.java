@@ -9,6 +9,7 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.HostCommand;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.RemoteSteps;
+import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Table;
@@ -34,6 +35,7 @@ import java.util.Map;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 
 @Command(
         name = "backup",
@@ -145,6 +147,9 @@ public class BackupCommand implements Subcommand {
             },
             footer = "  etcd-agentctl backup now")
     static final class NowCommand implements ClusterCommand {
+
+        @Mixin
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {

@@ -7,6 +7,7 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
+import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Utf8Input;
 import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.protocol.Action.Call;
@@ -26,6 +27,7 @@ import java.util.Objects;
 import java.util.Set;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -62,6 +64,9 @@ public final class SnapshotCommand implements ClusterCommand {
 
     @Option(names = "--force", description = "Replace FILE if it exists")
     private boolean force;
+
+    @Mixin
+    final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {

@@ -57,6 +57,18 @@ public final class RequestOptions {
         }
     }
 
+    /**
+     * The hidden {@code --yes} option of a command that has no question for it to answer. Every command that changes
+     * something accepts the option, so scripts need not know which ask.
+     */
+    public static final class IgnoredYesOption {
+
+        @Option(
+                names = {"-y", "--yes"},
+                hidden = true)
+        boolean yes;
+    }
+
     /** The {@code --yes} option of a command that asks for confirmation. */
     public static final class YesOption {
 

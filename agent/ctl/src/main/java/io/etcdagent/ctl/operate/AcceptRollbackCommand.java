@@ -40,6 +40,9 @@ public final class AcceptRollbackCommand implements ClusterCommand {
     @Mixin
     private final RequestOptions.LossOption loss = new RequestOptions.LossOption();
 
+    @Mixin
+    final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
+
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, IOException {
         try {

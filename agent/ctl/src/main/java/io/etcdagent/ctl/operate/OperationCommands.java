@@ -166,6 +166,9 @@ public final class OperationCommands {
             footer = {"  etcd-agentctl stop --dry-run", "  etcd-agentctl stop --reason 'memory upgrade'"})
     public static final class StopCommand extends StoppingCommand {
 
+        @Mixin
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
+
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
             return new OperationRunner(ctl).run(request(OperationKind.STOP));
@@ -187,6 +190,9 @@ public final class OperationCommands {
 
         @Mixin
         private final RequestOptions.SettleOption settle = new RequestOptions.SettleOption();
+
+        @Mixin
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
@@ -283,6 +289,10 @@ public final class OperationCommands {
 
         @Option(names = "--dry-run", description = "Show each member's data and the plan without changing anything")
         private boolean dryRun;
+
+        @Mixin
+        @SuppressWarnings("unused") // Scripts may pass --yes, but only --accept-loss is consent.
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         ExitCode rebuild(EtcdAgentCtl ctl, @Nullable String backup)
                 throws AgentException, CommandException, IOException, InterruptedException {
@@ -381,6 +391,9 @@ public final class OperationCommands {
 
         @Parameters(paramLabel = "ID", description = "Operation ID, as shown by 'etcd-agentctl history'")
         private String id = "";
+
+        @Mixin
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {

@@ -249,6 +249,9 @@ public final class RolloutCommands {
         @Mixin
         private final RequestOptions.ReasonOption reason = new RequestOptions.ReasonOption();
 
+        @Mixin
+        final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
+
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
             AgentClient agent = ctl.agent();
