@@ -111,7 +111,8 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
             case FAILING_REQUESTS ->
                 List.of(Step.manual("Find the client that logs this error, and correct its requests"));
             case CLOCK_SKEW -> List.of(there("To check the time synchronization", new Shell("timedatectl")));
-            case PACKET_LOSS -> moveLeaderAnd(pingPeers("Repair the link. To measure it", "-c 20"));
+            // Either end may be at fault, so a new leader could make it worse.
+            case PACKET_LOSS -> List.of(pingPeers("Repair the link. To measure it", "-c 20"));
             case LARGE_PACKETS_LOST -> List.of(pingPeers("Correct the MTU on that path. To test it", "-c 3 -s 4000"));
             case CERTIFICATE_UNUSABLE ->
                 List.of(fixFiles("Install a certificate and its key that etcd's user can read"));

@@ -43,6 +43,16 @@ final class UndoAdviceTest {
     }
 
     @ParameterizedTest
+    @CsvSource({"PACKET_LOSS, false", "SLOW_NETWORK, true"})
+    void plan_poorLinkToLeader_movesLeadershipUnlessPacketsAreLost(Symptom symptom, boolean moves) {
+        List<NextStep> steps = EvidenceFixture.of(3)
+                .cluster(cluster -> cluster.peerFails(symptom, 2))
+                .steps();
+
+        assertEquals(moves, steps.stream().anyMatch(step -> step.text().contains("move-leader")), steps::toString);
+    }
+
+    @ParameterizedTest
     @CsvSource({"data-dir, true", "wal-dir, true", "max-wals, false"})
     void plan_writesLostAfterChange_offersFormerDirectoryBeforeAcceptance(String flag, boolean offered) {
         List<NextStep> steps = EvidenceFixture.of(3)
