@@ -255,8 +255,7 @@ class RollbackSimulationTest {
             List<NextStep> steps = cluster.advice(cluster.host1);
 
             assertTrue(
-                    steps.get(0).purpose().contains("unless this host was restored from a snapshot"),
-                    steps::toString);
+                    steps.get(0).purpose().contains("unless this host was restored from a snapshot"), steps::toString);
             assertEquals(
                     size == 3 ? List.of("host2") : List.of("host2", "host3"),
                     Objects.requireNonNull(steps.get(1).target()).names());
