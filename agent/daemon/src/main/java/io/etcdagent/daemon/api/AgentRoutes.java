@@ -106,6 +106,7 @@ public final class AgentRoutes {
                         OPERATION,
                         request -> agent.operations().cancel(request.pathVariable("id"), request.caller())),
                 new Route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout),
+                get(Routes.ROLLOUTS, request -> agent.rollouts().rollouts()),
                 get(Routes.ROLLOUT, request -> agent.rollouts().rollout()),
                 changeRollout(Routes.PAUSE_ROLLOUT, RolloutState.PAUSED),
                 changeRollout(Routes.RESUME_ROLLOUT, RolloutState.RUNNING),

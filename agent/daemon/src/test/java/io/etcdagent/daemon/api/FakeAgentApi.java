@@ -26,6 +26,7 @@ import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.Verdict;
 import java.util.List;
@@ -191,6 +192,11 @@ public final class FakeAgentApi
     @Override
     public RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller) {
         return Samples.rollout(RolloutState.RUNNING);
+    }
+
+    @Override
+    public RolloutsView rollouts() {
+        return new RolloutsView(List.of(Samples.rollout(RolloutState.RUNNING)));
     }
 
     @Override

@@ -205,6 +205,11 @@ class MixedVersionsSimulationTest {
             cluster.fixture.settle();
 
             assertEquals(before, cluster.invocationIds());
+            assertEquals(
+                    1,
+                    call(older.get(0), api -> api.rollouts().rollouts())
+                            .rollouts()
+                            .size());
             older.forEach(host -> cluster.install(host, KEYS.rollouts()));
             cluster.changeRollout(newer, RolloutState.RUNNING);
             cluster.fixture.settle();
