@@ -160,7 +160,7 @@ final class DataApiIT {
             String error = expectProblem(
                             () -> readHistory(agent, "/past", DataQuery.all().revision(first)))
                     .detail();
-            assertTrue(error.contains("with revision " + other + " or later"), error);
+            assertTrue(error.contains("The requested revision has been compacted."), error);
         }
     }
 
