@@ -81,7 +81,7 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("etcd-3( and | or )etcd-2\\b(?! \\()", "etcd-2$1etcd-3");
         addRule("etcd-\\d, etcd-\\d, etcd-\\d(?=: )", "etcd-1, etcd-2, etcd-3");
         addRule("(?<=online on |\\nOn )etcd-\\d, etcd-\\d and etcd-\\d", "etcd-1, etcd-2 and etcd-3");
-        addRule("(?<=online on )etcd-2 and etcd-1", "etcd-1 and etcd-2");
+        addRule("(?<=online on |\\nOn )etcd-2 and etcd-1", "etcd-1 and etcd-2");
         // Either of two equally healthy members may be chosen.
         addRule(
                 "(move-leader .* to |leadership transferred to |snapshot of |matches that of )etcd-\\d( \\(<id-\\d>\\))?",
