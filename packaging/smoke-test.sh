@@ -17,7 +17,7 @@ has etcd, etcd's data or the agent. It removes what it has created, except for
 the package's dependencies and the group etcd-agent.
 
   PACKAGE          a .deb, which apt-get installs, or an .rpm, which dnf installs
-  ETCD_DIRECTORY   a directory with etcd, etcdctl and etcdutl, such as an
+  ETCD_DIRECTORY   the programs of etcd 3.4 or later, such as an
                    unpacked release. On Debian and Ubuntu, the default is to
                    download and unpack the distribution's packages.
 
@@ -57,7 +57,7 @@ run() {
 expect_output() { grep -qF -- "$1" <<<"$output" || fail "the output does not contain '$1'."; }
 
 run_etcdctl() {
-    run env ETCDCTL_API=3 etcdctl --endpoints https://127.0.0.1:2379 --cacert "$certificates/ca.pem" \
+    run etcdctl --endpoints https://127.0.0.1:2379 --cacert "$certificates/ca.pem" \
         --cert "$certificates/member.pem" --key "$certificates/member-key.pem" "$@"
 }
 
