@@ -3,20 +3,16 @@ package io.etcdagent.ctl;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import io.etcdagent.ctl.terminal.Terminal;
-import io.etcdagent.protocol.text.Paragraph;
-import java.io.BufferedReader;
 import java.io.ByteArrayOutputStream;
 import java.io.File;
 import java.io.IOException;
 import java.io.PrintStream;
-import java.io.StringReader;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.List;
 import java.util.Map;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -49,16 +45,8 @@ record CtlProgram(Map<String, String> environment) {
     private Result runHere(List<String> arguments) throws InterruptedException, ExecutionException, TimeoutException {
         ByteArrayOutputStream out = new ByteArrayOutputStream();
         ByteArrayOutputStream err = new ByteArrayOutputStream();
-        Terminal terminal = new Terminal(
-                new PrintStream(out, true, UTF_8),
-                new PrintStream(err, true, UTF_8),
-                new BufferedReader(new StringReader("")),
-                false,
-                false,
-                false,
-                Optional.empty(),
-                Paragraph.UNLIMITED,
-                Paragraph.UNLIMITED);
+        Terminal terminal =
+                TestTerminals.nonInteractive(new PrintStream(out, true, UTF_8), new PrintStream(err, true, UTF_8));
         CompletableFuture<Integer> exit = new CompletableFuture<>();
         Thread thread = new Thread(() -> exit.complete(
                 Main.run(terminal, environment, InstantSource.system(), arguments.toArray(String[]::new))));

@@ -3,14 +3,12 @@ package io.etcdagent.ctl.core;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import io.etcdagent.ctl.TestTerminals;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentClient;
 import io.etcdagent.protocol.client.UnixSocketTransport;
-import io.etcdagent.protocol.text.Paragraph;
-import java.io.BufferedReader;
-import java.io.StringReader;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -29,16 +27,7 @@ class EventFollowerTest {
         AgentHost host = new AgentHost(
                 Optional.empty(), "", new UnixSocketTransport(directory.resolve("none")), Duration.ofSeconds(10));
         AgentClient agent = host.client();
-        Terminal terminal = new Terminal(
-                System.out,
-                System.err,
-                new BufferedReader(new StringReader("")),
-                false,
-                false,
-                false,
-                Optional.empty(),
-                Paragraph.UNLIMITED,
-                Paragraph.UNLIMITED);
+        Terminal terminal = TestTerminals.nonInteractive(System.out, System.err);
         List<String> statusMessages = new ArrayList<>();
         EventFollower<RolloutView> follower = new EventFollower<>(
                 () -> agent.followRollout(EtcdAgentCtl.IDLE_TIMEOUT),

@@ -2,6 +2,7 @@ package io.etcdagent.ctl.multihost;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.ctl.TestTerminals;
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -23,9 +24,6 @@ import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.Verdict;
-import io.etcdagent.protocol.text.Paragraph;
-import java.io.BufferedReader;
-import java.io.Reader;
 import java.time.InstantSource;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -161,15 +159,6 @@ class HealthSummaryTest {
     }
 
     private static Terminal newTerminal() {
-        return new Terminal(
-                System.out,
-                System.err,
-                new BufferedReader(Reader.nullReader()),
-                false,
-                false,
-                false,
-                Optional.empty(),
-                Paragraph.UNLIMITED,
-                Paragraph.UNLIMITED);
+        return TestTerminals.nonInteractive(System.out, System.err);
     }
 }
