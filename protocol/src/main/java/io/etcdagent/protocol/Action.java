@@ -114,15 +114,15 @@ public sealed interface Action {
         RESTART_IF_REQUIRED("rolling-restart --if-required"),
         DEFRAGMENT("defragment --cluster");
 
-        private final String words;
+        private final String subcommand;
 
-        StartRollout(String words) {
-            this.words = words;
+        StartRollout(String subcommand) {
+            this.subcommand = subcommand;
         }
 
         @Override
         public List<String> arguments() {
-            return List.of(words.split(" "));
+            return List.of(subcommand.split(" "));
         }
 
         @Override
@@ -149,15 +149,15 @@ public sealed interface Action {
         BACKUPS("backup list"),
         PREFIXES("prefixes");
 
-        private final String words;
+        private final String subcommand;
 
-        Show(String words) {
-            this.words = words;
+        Show(String subcommand) {
+            this.subcommand = subcommand;
         }
 
         @Override
         public List<String> arguments() {
-            return List.of(words.split(" "));
+            return List.of(subcommand.split(" "));
         }
 
         @Override
@@ -184,10 +184,10 @@ public sealed interface Action {
             RESUME_ROLLOUT("rollout resume"),
             ABORT_ROLLOUT("rollout abort");
 
-            private final String words;
+            private final String subcommand;
 
-            Kind(String words) {
-                this.words = words;
+            Kind(String subcommand) {
+                this.subcommand = subcommand;
             }
         }
 
@@ -197,7 +197,7 @@ public sealed interface Action {
 
         @Override
         public List<String> arguments() {
-            return Stream.concat(Stream.of(kind.words.split(" ")), operands.stream())
+            return Stream.concat(Stream.of(kind.subcommand.split(" ")), operands.stream())
                     .toList();
         }
 

@@ -189,16 +189,18 @@ public final class HealthSummary {
                 boolean general = step.where().kind() == Place.Kind.WHOLE_CLUSTER
                         || (!step.where().isHere() && step.condition() == null);
                 boolean repeated = !shown.add(task) && general;
-                boolean hearsay = step.isManual() && general && !host.equals(witness.getKey());
+                boolean secondHand = step.isManual() && general && !host.equals(witness.getKey());
                 // A host that has its own plan needs no guess from another.
-                boolean guess = step.isManual()
+                boolean superseded = step.isManual()
                         && general
                         && !task.hosts().isEmpty()
                         && task.hosts().stream()
                                 .allMatch(other -> reports.containsKey(other)
                                         && !ownReasons(reports.get(other)).isEmpty());
-                boolean needless = hearsay || guess || (known && (answered || repeated || isPlannedThere(step, task)));
-                if (!needless && findSharedWork(step, host).map(sharedWork::add).orElse(true)) {
+                boolean redundant =
+                        secondHand || superseded || (known && (answered || repeated || isPlannedThere(step, task)));
+                if (!redundant
+                        && findSharedWork(step, host).map(sharedWork::add).orElse(true)) {
                     steps.addAll(remote.apply(List.of(nameHost(step, host))));
                 }
             }
@@ -212,7 +214,7 @@ public final class HealthSummary {
         if (step.isManual()) {
             // A text that names its own host, such as one end of a link, means the same wherever it comes from.
             return Optional.of(step.purpose())
-                    .filter(text -> words(text).stream().anyMatch(host::isKnownAs));
+                    .filter(text -> tokenize(text).stream().anyMatch(host::isKnownAs));
         }
         // Each host has its own endpoints and certificates in this command.
         return RemoteSteps.actions(step).stream()
@@ -245,11 +247,11 @@ public final class HealthSummary {
 
     /** Says which hosts a text is from, unless it names them. */
     private static String prefixHosts(List<String> hosts, String text) {
-        return words(text).containsAll(hosts) ? text : "On " + String.join(", ", hosts) + ": " + text;
+        return tokenize(text).containsAll(hosts) ? text : "On " + String.join(", ", hosts) + ": " + text;
     }
 
-    /** Splits at spaces only, so that a name within a path or a URL is no word. */
-    private static List<String> words(String text) {
+    /** Splits at spaces only, so that a name within a path or a URL is no token. */
+    private static List<String> tokenize(String text) {
         return List.of(text.split("[.,:;]?(\\s+|$)"));
     }
 
