@@ -199,11 +199,6 @@ public record NextStep(
         return new NextStep(purpose, command, Target.of(newPlace), condition, kind, actions);
     }
 
-    /** Returns a copy for a reader elsewhere, given the hosts whose agents have suggested the step. */
-    public NextStep suggestedOn(List<String> hosts) {
-        return target == null ? on(hosts) : this;
-    }
-
     /** Returns the place. If the step has none that this version knows, it follows from the target. */
     public Place where() {
         Place fromTarget = target == null ? Place.HERE : target.toPlace();

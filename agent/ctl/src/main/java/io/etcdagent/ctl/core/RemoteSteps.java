@@ -64,7 +64,8 @@ public record RemoteSteps(AgentHost origin, List<AgentHost> hosts, String option
             return Stream.of(step);
         }
         if (!actions.stream().allMatch(action -> action.type().equals(ActionView.CTL))) {
-            return Stream.of(step.suggestedOn(List.of(origin.name())));
+            // A step without a target is for the host whose agent has suggested it.
+            return Stream.of(step.target() == null ? step.on(origin.name()) : step);
         }
         List<AgentHost> targets = findHosts(step.where());
         if (targets.isEmpty()) {
