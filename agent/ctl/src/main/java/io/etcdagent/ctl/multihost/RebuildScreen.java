@@ -323,9 +323,7 @@ public final class RebuildScreen implements Operator {
         Notice notice = Notice.of("The " + noun + (hasCanceled() ? " was canceled." : " has failed."))
                 .withDetail("The members that it stopped were started again, with their old data.")
                 .withNext(result.remainingSteps());
-        if (result.obstacles().stream()
-                .flatMap(obstacle -> obstacle.gates().stream())
-                .anyMatch(gate -> gate.is(GateId.INTACT_DATA))) {
+        if (gatesOf(result.obstacles()).stream().anyMatch(gate -> gate.is(GateId.INTACT_DATA))) {
             // The data of a running member is checked only by the commit.
             Candidate source = result.plan().source().orElseThrow();
             String unit = ShellWords.quote(source.health().node().unit().name());
