@@ -13,11 +13,7 @@ import java.util.Optional;
  * @param stoppedInvocationId the invocation of etcd that it has stopped
  */
 public record LastOperation(
-        String operationId,
-        OperationKind kind,
-        OperationState state,
-        Phase phase,
-        Optional<String> stoppedInvocationId) {
+        OperationKind kind, OperationState state, Phase phase, Optional<String> stoppedInvocationId) {
 
     /** Returns whether this is a restart that has yet to start etcd again. */
     public boolean isBetweenStopAndStart() {

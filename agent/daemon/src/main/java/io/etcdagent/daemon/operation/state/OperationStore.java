@@ -48,7 +48,6 @@ public interface OperationStore {
     default Optional<LastOperation> lastOperation() {
         try {
             return read().map(checkpoint -> new LastOperation(
-                    checkpoint.operationId(),
                     checkpoint.kind(),
                     checkpoint.state(),
                     checkpoint.phase(),

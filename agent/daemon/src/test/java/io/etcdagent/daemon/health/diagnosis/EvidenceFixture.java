@@ -263,14 +263,14 @@ public final class EvidenceFixture {
 
     EvidenceFixture stoppedForMaintenance() {
         lastOperation = Optional.of(
-                new LastOperation("op-1", OperationKind.STOP, OperationState.RUNNING, Phase.STOPPED, Optional.empty()));
+                new LastOperation(OperationKind.STOP, OperationState.RUNNING, Phase.STOPPED, Optional.empty()));
         return this;
     }
 
     EvidenceFixture restarting() {
         intent = Intent.KEEP_RUNNING;
-        lastOperation = Optional.of(new LastOperation(
-                "op-1", OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.empty()));
+        lastOperation = Optional.of(
+                new LastOperation(OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.empty()));
         return this;
     }
 
