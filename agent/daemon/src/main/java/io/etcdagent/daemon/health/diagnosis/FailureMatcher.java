@@ -118,8 +118,8 @@ final class FailureMatcher {
 
     private FailureMatcher() {}
 
-    static Assessment assess(Evidence evidence, boolean examined) {
-        return Assessor.assess(evidence, match(evidence), examined);
+    static Assessment assess(Evidence evidence) {
+        return Assessor.assess(evidence, match(evidence), /* examined= */ true);
     }
 
     static Recommendation recommend(Evidence evidence, boolean examined) {

@@ -39,7 +39,7 @@ public record HostAssessor(
     }
 
     public Assessment assess(HealthObservation observation, Intent intent) {
-        return FailureMatcher.assess(collector.collect(observation, readContext(observation, intent)), true);
+        return FailureMatcher.assess(collector.collect(observation, readContext(observation, intent)));
     }
 
     /** Like {@link #assess}, but with the plan. */

@@ -325,7 +325,7 @@ public final class EvidenceFixture {
     }
 
     public Assessment assess() {
-        return FailureMatcher.assess(evidence(), true);
+        return FailureMatcher.assess(evidence());
     }
 
     Evidence evidence() {

@@ -383,7 +383,7 @@ final class FailureMatcherTest {
                         .orElseThrow();
                 assertEquals(WIPED.wireName(), wiped.id(), diagnosis::toString);
                 assertEquals(RecoveryAdvice.RECOMMENDED, wiped.recovery());
-                assertTrue(FailureMatcher.assess(evidence, true).cause().endsWith("The data of m1 is missing."));
+                assertTrue(FailureMatcher.assess(evidence).cause().endsWith("The data of m1 is missing."));
                 assertFalse(steps(diagnosis).matches("(?s).*ctl start.*"), diagnosis::toString);
                 assertEquals(quorum, steps(diagnosis).contains("etcd-agentctl recover"), diagnosis::toString);
             }
