@@ -560,8 +560,7 @@ public final class ClusterProbe {
      * have been partitioned for a long time.
      */
     private Optional<MemberList> selectMemberList(ProbeResponse localResponse, Collection<ProbeResponse> responses) {
-        return responses.stream()
-                .flatMap(response -> response.confirmedList().stream())
+        return confirmedLists(responses)
                 .findFirst()
                 .or(localResponse::list)
                 .or(cache::list)
@@ -572,11 +571,11 @@ public final class ClusterProbe {
 
     /** Returns whether at least one list was confirmed and all confirmed lists equal the given one. */
     private static boolean isConfirmed(MemberList list, Collection<ProbeResponse> responses) {
-        Set<MemberList> confirmed = responses.stream()
-                .map(ProbeResponse::confirmedList)
-                .flatMap(Optional::stream)
-                .collect(Collectors.toSet());
-        return confirmed.equals(Set.of(list));
+        return confirmedLists(responses).collect(Collectors.toSet()).equals(Set.of(list));
+    }
+
+    private static Stream<MemberList> confirmedLists(Collection<ProbeResponse> responses) {
+        return responses.stream().flatMap(response -> response.confirmedList().stream());
     }
 
     /**
@@ -585,8 +584,7 @@ public final class ClusterProbe {
      */
     private void queryReplacements(Map<ProbeTarget, ProbeResponse> responses, Deadline deadline)
             throws InterruptedException {
-        if (responses.values().stream()
-                .anyMatch(response -> response.confirmedList().isPresent())) {
+        if (confirmedLists(responses.values()).findAny().isPresent()) {
             return;
         }
         Map<ProbeTarget, ProbeResponse> replacements = new LinkedHashMap<>();
@@ -621,9 +619,7 @@ public final class ClusterProbe {
                 local.guessPeerClientUrls(localEndpoint).stream().map(ProbeTarget::anyMemberAt),
                 responses,
                 deadline);
-        Optional<MemberList> confirmedList = responses.values().stream()
-                .map(ProbeResponse::confirmedList)
-                .flatMap(Optional::stream)
+        Optional<MemberList> confirmedList = confirmedLists(responses.values())
                 .filter(list -> list.members().stream()
                         .flatMap(member -> member.peerUrls().stream())
                         .anyMatch(url -> local.initialPeers().containsKey(url)
@@ -704,10 +700,7 @@ public final class ClusterProbe {
             return Optional.empty();
         }
         cache.updateLocalId(stored.owner());
-        return responses.values().stream()
-                .flatMap(response -> response.confirmedList().stream())
-                .findFirst()
-                .or(() -> Optional.of(list));
+        return confirmedLists(responses.values()).findFirst().or(() -> Optional.of(list));
     }
 
     /** Computes {@link ClusterView#missingInitialPeers}. */
