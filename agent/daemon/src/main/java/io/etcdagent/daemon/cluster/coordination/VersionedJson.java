@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.coordination;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
@@ -34,11 +35,11 @@ public final class VersionedJson {
      * @param source the etcd key or file name, for error messages
      */
     public static <T extends Record> T read(String json, Class<T> type, String source)
-            throws CoordinationException.UnsupportedFormatException {
+            throws UnsupportedFormatException {
         byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
         int version = parse(bytes, VersionHeader.class, source, false).version();
         if (version != VERSION) {
-            throw new CoordinationException.UnsupportedFormatException(
+            throw new UnsupportedFormatException(
                     source + " has format version " + version + ", but this agent supports only version " + VERSION
                             + ". Upgrade the agent on this node",
                     null,
@@ -49,12 +50,11 @@ public final class VersionedJson {
     }
 
     private static <T extends Record> T parse(byte[] json, Class<T> type, String source, boolean possiblyNewer)
-            throws CoordinationException.UnsupportedFormatException {
+            throws UnsupportedFormatException {
         try {
             return Messages.read(json, type);
         } catch (MalformedMessageException e) {
-            throw new CoordinationException.UnsupportedFormatException(
-                    source + " is malformed: " + e.getMessage(), e, possiblyNewer);
+            throw new UnsupportedFormatException(source + " is malformed: " + e.getMessage(), e, possiblyNewer);
         }
     }
 
@@ -63,13 +63,13 @@ public final class VersionedJson {
      * restrictions added by a newer agent.
      */
     public static <T extends Record> T readStrict(String json, Class<T> type, String source)
-            throws CoordinationException.UnsupportedFormatException {
+            throws UnsupportedFormatException {
         read(json, type, source);
         try {
             return Messages.readStrict(
                     VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);
         } catch (MalformedMessageException e) {
-            throw new CoordinationException.UnsupportedFormatException(
+            throw new UnsupportedFormatException(
                     source + " was written by a newer etcd-agent (" + e.getMessage()
                             + "). Upgrade the agent on this node",
                     e,

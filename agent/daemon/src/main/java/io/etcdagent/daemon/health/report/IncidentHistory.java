@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.health.report;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
@@ -144,14 +145,11 @@ public final class IncidentHistory implements IncidentLog {
     public synchronized void onDisruption(CachedDisruption.State state) {
         boolean local = false;
         if (state instanceof CachedDisruption.State.Present present) {
-            String name = present.stored().disruption().memberName();
-            detector.onMaintenance(
-                    name,
-                    present.stored().disruption().kind(),
-                    present.stored().disruption().phase(),
-                    time.nanos());
+            Disruption disruption = present.stored().disruption();
+            String name = disruption.memberName();
+            detector.onMaintenance(name, disruption.kind(), disruption.phase(), time.nanos());
             // A recovery is the answer to an outage, however soon it comes.
-            if (present.stored().disruption().kind() != OperationKind.RECOVER) {
+            if (disruption.kind() != OperationKind.RECOVER) {
                 tracker.onMaintenance(name, time.nanos());
             }
             local = name.equals(localName);
