@@ -319,7 +319,6 @@ public final class SafeStop {
      * Disarms a rescue timer that a previous operation may have left armed, so that it cannot start the stopped member.
      */
     public void disarmRescueTimer() throws OperationAbortedException {
-        run.enterPhase(Phase.RESCUE_TIMER, "disarming the rescue timer so that etcd stays stopped");
         try {
             rescueTimer().disarm();
         } catch (UnitException e) {

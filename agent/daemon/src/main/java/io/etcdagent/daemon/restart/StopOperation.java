@@ -34,6 +34,7 @@ public sealed class StopOperation extends Operation permits RebootStopOperation,
         stop.transferLeadership();
         run.recordInvocationId();
         stop.writeRecord();
+        run.enterPhase(Phase.RESCUE_TIMER, "disarming the rescue timer so that etcd stays stopped");
         stop.disarmRescueTimer();
         run.enterPhase(Phase.STOP, "stopping etcd");
         stop.recheckAndCommit();

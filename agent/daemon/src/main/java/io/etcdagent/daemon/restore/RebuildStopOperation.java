@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.restore;
 
 import io.etcdagent.daemon.cluster.steps.Steps;
-import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -58,7 +57,8 @@ public final class RebuildStopOperation extends Operation {
             // This comes first, so that a stop which crash recovery reports as done has the inhibitor too.
             blockStart();
             run.enterPhase(Phase.STOP, "stopping etcd");
-            disarmRescueTimer();
+            // An unfinished restart may have left the timer armed, which would bring back the old member.
+            stop.disarmRescueTimer();
             run.commit();
             stop.stopEtcdOrAbort();
             run.advance(Phase.STOPPED, "recording that the member is stopped");
@@ -81,15 +81,6 @@ public final class RebuildStopOperation extends Operation {
             participant.blockStart(Objects.requireNonNullElse(run.request().member(), "another-host"));
         } catch (IOException e) {
             throw OperationAbortedException.failed("Cannot keep etcd from starting", e);
-        }
-    }
-
-    /** Disarms the timer that an unfinished restart may have left armed, which would bring back the old member. */
-    private void disarmRescueTimer() throws OperationAbortedException {
-        try {
-            localEtcd.unit().rescueTimer().disarm();
-        } catch (UnitException e) {
-            throw OperationAbortedException.failed(e);
         }
     }
 }
