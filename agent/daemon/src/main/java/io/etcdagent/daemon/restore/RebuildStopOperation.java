@@ -8,7 +8,6 @@ import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.RebuildParticipant;
-import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -45,13 +44,10 @@ public final class RebuildStopOperation extends Operation {
     }
 
     @Override
-    protected OperationResult run() throws InterruptedException {
+    protected OperationResult run() throws OperationAbortedException, InterruptedException {
         // A checkpoint before the stop would displace that of an unfinished restart, which a crash must still complete.
         run.events().enterPhase(Phase.CHECK, "running the safety checks");
-        List<GateView> failedGates = Gate.failed(checkGates(GateStage.withoutLock(run)));
-        if (!failedGates.isEmpty()) {
-            return OperationResult.refused(OperationKind.STOP_FOR_REBUILD, failedGates);
-        }
+        refuseIfAnyFails(checkGates(GateStage.withoutLock(run)));
         try {
             run.recordInvocationId();
             // This comes first, so that a stop which crash recovery reports as done has the inhibitor too.

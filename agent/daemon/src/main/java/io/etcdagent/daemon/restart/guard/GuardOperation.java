@@ -8,7 +8,6 @@ import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
-import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -38,13 +37,11 @@ public final class GuardOperation extends Operation {
         try {
             // Crash recovery runs on this thread, so it sees the pending job before it could remove the record.
             if (run.isRecordHeldForStop()) {
-                List<GateView> failed = Gate.failed(checkGates(GateStage.withoutLock(run)));
-                return failed.isEmpty()
-                        ? OperationResult.skipped(success)
-                        : OperationResult.refused(run.request().kind(), failed);
+                refuseIfAnyFails(checkGates(GateStage.withoutLock(run)));
+                return OperationResult.skipped(success);
             }
         } catch (CoordinationException | OperationStoreException e) {
-            return OperationAbortedException.failed(e).toResult(run.request().kind());
+            throw OperationAbortedException.failed(e);
         }
 
         stop.acquireLock();
