@@ -19,7 +19,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.Supplier;
-import java.util.stream.Collectors;
 
 /**
  * Tests the connections between this host and its future peers, using etcd's peer addresses and certificates.
@@ -90,14 +89,12 @@ public record PeerCheck(Supplier<Optional<LocalMember>> settings, Network networ
             List<MemberId> peerIds = peers.stream().map(Member::id).toList();
             Set<MemberId> senders = run.poller(Duration.ZERO)
                     .poll(time.after(INBOUND_TIMEOUT), listener::poll, ids -> ids.containsAll(peerIds));
-            if (senders.containsAll(peerIds)) {
+            List<Member> silentPeers =
+                    peers.stream().filter(peer -> !senders.contains(peer.id())).toList();
+            if (silentPeers.isEmpty()) {
                 return Optional.empty();
             }
-            return Optional.of("No request from "
-                    + peers.stream()
-                            .filter(peer -> !senders.contains(peer.id()))
-                            .map(Member::label)
-                            .collect(Collectors.joining(", "))
+            return Optional.of("No request from " + Member.labels(silentPeers)
                     + " has reached this host at "
                     + Member.joinUrls(local.peerUrls())
                     + " within " + Durations.format(INBOUND_TIMEOUT) + ". "
