@@ -33,8 +33,11 @@ import java.util.Optional;
 import java.util.concurrent.atomic.AtomicBoolean;
 import org.jspecify.annotations.Nullable;
 
-/** A watch on a dedicated gRPC stream, so that canceling the stream also removes the watcher on the server. */
-final class EtcdWatch {
+/**
+ * A watch on a dedicated gRPC stream, so that canceling the stream also removes the watcher on the server. No callback
+ * starts after {@link #close}, but a running callback may still complete.
+ */
+final class EtcdWatch implements Watch, StreamObserver<WatchBatch> {
 
     /** How long the login for a watch may take. The watch itself never times out. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofSeconds(5);
@@ -67,11 +70,16 @@ final class EtcdWatch {
     private final String action;
     private final WatchRequest request;
     private final @Nullable String token;
-    private final Channel channel;
+    private final ClientCall<WatchRequest, WatchBatch> call;
+    private final WatchListener listener;
+
+    /** Set by {@link #close}, or before the final {@code onError} callback. */
+    private final AtomicBoolean finished = new AtomicBoolean();
 
     /** Prepares the request, and logs in if necessary. */
-    private EtcdWatch(RpcInvoker invoker, String prefix) throws EtcdException {
+    private EtcdWatch(RpcInvoker invoker, String prefix, WatchListener listener) throws EtcdException {
         this.invoker = invoker;
+        this.listener = listener;
         this.action = "watch on " + prefix;
         byte[] prefixBytes = prefix.getBytes(StandardCharsets.UTF_8);
         this.request = WatchRequest.newBuilder()
@@ -87,8 +95,9 @@ final class EtcdWatch {
         headers.put(Metadata.Key.of("hasleader", Metadata.ASCII_STRING_MARSHALLER), "true");
         try {
             this.token = invoker.tokenForStream(Deadline.after(LOGIN_TIMEOUT, System::nanoTime));
-            this.channel = ClientInterceptors.intercept(
+            Channel channel = ClientInterceptors.intercept(
                     invoker.channel(token), MetadataUtils.newAttachHeadersInterceptor(headers));
+            this.call = channel.newCall(METHOD, OPTIONS);
         } catch (StatusRuntimeException e) {
             throw invoker.errors().map(action, AGENT_KEYS, Optional.empty(), e);
         }
@@ -97,18 +106,65 @@ final class EtcdWatch {
     /** Implements {@code EtcdConnection.watch}. */
     static Watch listen(RpcInvoker invoker, String prefix, WatchListener listener) {
         try {
-            EtcdWatch watch = new EtcdWatch(invoker, prefix);
-            AsyncWatch asyncWatch = watch.new AsyncWatch(listener);
-            ClientCalls.asyncBidiStreamingCall(asyncWatch.call, asyncWatch).onNext(watch.request);
-            return asyncWatch;
+            EtcdWatch watch = new EtcdWatch(invoker, prefix, listener);
+            ClientCalls.asyncBidiStreamingCall(watch.call, watch).onNext(watch.request);
+            return watch;
         } catch (EtcdException e) {
             listener.onError(e);
             return () -> {};
         }
     }
 
-    private EtcdException toException(Throwable cause) {
-        return recordAuthError(invoker.errors().map(action, AGENT_KEYS, Optional.empty(), cause));
+    @Override
+    public void onNext(WatchBatch batch) {
+        if (batch.metadata().getCanceled()) {
+            finish(canceledException(batch.metadata()));
+            cancel();
+        } else if (!finished.get()) {
+            notifyListener(batch);
+        }
+    }
+
+    private void notifyListener(WatchBatch batch) {
+        if (batch.metadata().getCreated()) {
+            listener.onStart();
+        } else if (batch.hasChanges()) {
+            List<String> keys = new ArrayList<>();
+            for (Optional<String> key = batch.nextKey(); key.isPresent(); key = batch.nextKey()) {
+                if (keys.size() == MAX_KEYS_PER_CALLBACK) {
+                    listener.onChange(keys);
+                    keys = new ArrayList<>();
+                }
+                keys.add(key.get());
+            }
+            listener.onChange(keys);
+        }
+    }
+
+    @Override
+    public void onError(Throwable cause) {
+        finish(recordAuthError(invoker.errors().map(action, AGENT_KEYS, Optional.empty(), cause)));
+    }
+
+    @Override
+    public void onCompleted() {
+        finish(canceledException(END_OF_STREAM));
+    }
+
+    @Override
+    public void close() {
+        finished.set(true);
+        cancel();
+    }
+
+    private void finish(EtcdException cause) {
+        if (finished.compareAndSet(false, true)) {
+            listener.onError(cause);
+        }
+    }
+
+    private void cancel() {
+        call.cancel("watch closed", null);
     }
 
     private EtcdException canceledException(WatchResponse response) {
@@ -120,71 +176,5 @@ final class EtcdWatch {
     private EtcdException recordAuthError(EtcdException error) {
         invoker.recordAuthError(token, error.getMessage());
         return error;
-    }
-
-    /** A callback-based watch. No callback starts after {@link #close}, but a running callback may still complete. */
-    private final class AsyncWatch implements Watch, StreamObserver<WatchBatch> {
-
-        private final WatchListener listener;
-        private final ClientCall<WatchRequest, WatchBatch> call = channel.newCall(METHOD, OPTIONS);
-
-        /** Set by {@link #close}, or before the final {@code onError} callback. */
-        private final AtomicBoolean finished = new AtomicBoolean();
-
-        AsyncWatch(WatchListener listener) {
-            this.listener = listener;
-        }
-
-        @Override
-        public void onNext(WatchBatch batch) {
-            if (batch.metadata().getCanceled()) {
-                finish(canceledException(batch.metadata()));
-                cancel();
-            } else if (!finished.get()) {
-                notifyListener(batch);
-            }
-        }
-
-        private void notifyListener(WatchBatch batch) {
-            if (batch.metadata().getCreated()) {
-                listener.onStart();
-            } else if (batch.hasChanges()) {
-                List<String> keys = new ArrayList<>();
-                for (Optional<String> key = batch.nextKey(); key.isPresent(); key = batch.nextKey()) {
-                    if (keys.size() == MAX_KEYS_PER_CALLBACK) {
-                        listener.onChange(keys);
-                        keys = new ArrayList<>();
-                    }
-                    keys.add(key.get());
-                }
-                listener.onChange(keys);
-            }
-        }
-
-        @Override
-        public void onError(Throwable cause) {
-            finish(toException(cause));
-        }
-
-        @Override
-        public void onCompleted() {
-            finish(canceledException(END_OF_STREAM));
-        }
-
-        @Override
-        public void close() {
-            finished.set(true);
-            cancel();
-        }
-
-        private void finish(EtcdException cause) {
-            if (finished.compareAndSet(false, true)) {
-                listener.onError(cause);
-            }
-        }
-
-        private void cancel() {
-            call.cancel("watch closed", null);
-        }
     }
 }
