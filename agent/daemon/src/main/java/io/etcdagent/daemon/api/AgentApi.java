@@ -176,7 +176,7 @@ public record AgentApi(
         OperationView operation(String id) throws ApiException;
 
         /** Cancels an operation. Fails if the operation has already started to stop etcd. */
-        OperationView cancel(String id, Caller caller) throws ApiException;
+        OperationView cancel(String id) throws ApiException;
 
         /**
          * Sends all retained events to the subscriber, followed by new events until the operation finishes.

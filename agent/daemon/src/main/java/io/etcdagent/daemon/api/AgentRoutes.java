@@ -101,10 +101,7 @@ public final class AgentRoutes {
                         request -> new OperationsView(agent.operations().operations())),
                 get(OPERATION, request -> agent.operations().operation(request.pathVariable("id"))),
                 events(OPERATION + Routes.EVENTS, this::operationEvents),
-                mutating(
-                        Method.DELETE,
-                        OPERATION,
-                        request -> agent.operations().cancel(request.pathVariable("id"), request.caller())),
+                mutating(Method.DELETE, OPERATION, request -> agent.operations().cancel(request.pathVariable("id"))),
                 new Route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout),
                 get(Routes.ROLLOUTS, request -> agent.rollouts().rollouts()),
                 get(Routes.ROLLOUT, request -> agent.rollouts().rollout()),

@@ -64,7 +64,7 @@ final class OperationsApi implements AgentApi.Operations {
 
     /** {@inheritDoc} Waits a few seconds for the operation to finish before returning its state. */
     @Override
-    public OperationView cancel(String id, Caller caller) throws ApiException {
+    public OperationView cancel(String id) throws ApiException {
         try {
             // Canceling also acknowledges a data mismatch. A mismatch is reported only after the operation can no
             // longer be canceled, so the two cases never overlap.

@@ -166,7 +166,7 @@ public final class FakeAgentApi
     }
 
     @Override
-    public OperationView cancel(String id, Caller caller) throws ApiException {
+    public OperationView cancel(String id) throws ApiException {
         return findOperation(id, OperationState.CANCELED);
     }
 

@@ -260,7 +260,7 @@ public final class Shell {
         if (command instanceof Command.Unlock unlock) {
             call(host, api -> api.locks().unlock(unlock.request(), OPERATOR));
         } else if (command instanceof Command.Cancel cancel) {
-            call(host, api -> api.operations().cancel(cancel.operation(), OPERATOR));
+            call(host, api -> api.operations().cancel(cancel.operation()));
         } else if (command instanceof Command.RemoveMember remove) {
             etcdctl(host, invocation).removeMember(MemberId.parse(remove.id()), CALL_TIMEOUT);
         } else if (command instanceof Command.Defragment) {

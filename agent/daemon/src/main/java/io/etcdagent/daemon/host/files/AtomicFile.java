@@ -8,7 +8,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
-import java.nio.file.OpenOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
@@ -44,7 +43,15 @@ public final class AtomicFile {
      */
     public void write(String content) throws IOException {
         Path temporary = path.resolveSibling(path.getFileName() + ".new");
-        writeAndSync(temporary, content, StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        try (FileChannel channel =
+                SafeFiles.open(temporary, Set.of(StandardOpenOption.CREATE, StandardOpenOption.WRITE))) {
+            ByteBuffer bytes = ByteBuffer.wrap(content.getBytes(StandardCharsets.UTF_8));
+            while (bytes.hasRemaining()) {
+                channel.write(bytes);
+            }
+            channel.truncate(bytes.limit());
+            channel.force(true);
+        }
         SafeFiles.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
         syncParent(path);
     }
@@ -56,17 +63,6 @@ public final class AtomicFile {
     public void writeIfOwner(String content) throws IOException {
         if (Files.getOwner(path.resolveSibling(".")).getName().equals(System.getProperty("user.name"))) {
             write(content);
-        }
-    }
-
-    private static void writeAndSync(Path file, String content, OpenOption... options) throws IOException {
-        try (FileChannel channel = SafeFiles.open(file, Set.of(options))) {
-            ByteBuffer bytes = ByteBuffer.wrap(content.getBytes(StandardCharsets.UTF_8));
-            while (bytes.hasRemaining()) {
-                channel.write(bytes);
-            }
-            channel.truncate(bytes.limit());
-            channel.force(true);
         }
     }
 

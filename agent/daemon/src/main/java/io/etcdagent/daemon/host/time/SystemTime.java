@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.host.time;
 
-import java.time.Clock;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.concurrent.Semaphore;
@@ -9,11 +8,9 @@ import java.util.concurrent.TimeUnit;
 /** The {@link Time} implementation that uses the system clocks and real threads. */
 public class SystemTime implements Time {
 
-    private final Clock clock = Clock.systemUTC();
-
     @Override
     public Instant now() {
-        return clock.instant();
+        return Instant.now();
     }
 
     @Override
