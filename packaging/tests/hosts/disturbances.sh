@@ -18,6 +18,7 @@ scenario_disturbance_service_is_gone() {
     log "$output"
     assert [ "$exit_status" = 1 ] || return 1
     assert output_contains 'neighbor.service ran on host2 before' || return 1
+    assert output_contains 'host2 has had its turn' || return 1
     assert output_contains 'ssh://ops@host1,ssh://ops@host3' || return 1
     for name in host1 host3; do assert on_host "$name" systemctl -q is-active neighbor || return 1; done
 

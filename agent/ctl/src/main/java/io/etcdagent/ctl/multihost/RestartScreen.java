@@ -281,6 +281,9 @@ public final class RestartScreen implements Console {
         List<Agent> done = restart.done();
         String count = done.size() + " of " + ctl.hosts().size() + " hosts are done";
         Notice notice = Notice.of(count + (done.isEmpty() ? "." : ": " + String.join(", ", names(done)) + "."));
+        for (String name : names(restart.impaired())) {
+            notice = notice.withDetail(name + " has had its turn too, and needs no second one.");
+        }
         // Only a repeated upgrade verifies the cluster version.
         if (!restart.remaining().isEmpty() || (task.isUpgrade() && result != ExitCode.OK)) {
             notice = notice.withNext(remote.stepToContinue(restart.remaining()));

@@ -69,9 +69,16 @@ public final class ClusterRestart {
         return List.copyOf(done);
     }
 
-    /** Returns the hosts that still need the task. One that has not returned from its reboot, or has lost a service, is in neither list. */
+    /** Returns the hosts that still need the task. */
     public List<Agent> remaining() {
         return List.copyOf(remaining);
+    }
+
+    /** Returns the hosts that have had the task, but have not returned from their reboot or have lost a service. */
+    public List<Agent> impaired() {
+        return agents.stream()
+                .filter(agent -> !done.contains(agent) && !remaining.contains(agent))
+                .toList();
     }
 
     /**
