@@ -410,8 +410,8 @@ public final class RecoverOperation extends MemberReplacement {
                         Phase.REMOVE, "would remove member " + deadId.hex() + " from the cluster (irreversible)"));
         List<Member> downVoters = context.votersBlockingAdd(plan);
         if (!downVoters.isEmpty()) {
-            events.reportProgress("etcd before 3.5.30 and 3.6.11 does not add a member while a voter is down,"
-                    + " so the recovery would wait for "
+            events.reportProgress("if etcd is older than 3.5.30 or 3.6.11, it adds no member while a voter is down,"
+                    + " and the recovery would wait for "
                     + Member.labels(downVoters));
         }
         reportPlan(plan.added()
