@@ -84,7 +84,9 @@ mount_host_disk() {
     local directory=$hosts_work/$1
     [ "$host_disks" = tmpfs ] || mount -o loop,noauto_da_alloc,commit=300 "$directory/disk.img" "$directory/disk" || return 1
     mkdir -p "$directory"/disk/{upper,scratch}
-    mount -t overlay -o "lowerdir=$hosts_base,upperdir=$directory/disk/upper,workdir=$directory/disk/scratch" "overlay-$1" "$directory/root"
+    # Without xino, a file's device is not the one that /proc/locks shows. The agent would then compare only inodes, and
+    # could take the lock of another cluster's etcd for one on its own WAL.
+    mount -t overlay -o "xino=on,lowerdir=$hosts_base,upperdir=$directory/disk/upper,workdir=$directory/disk/scratch" "overlay-$1" "$directory/root"
 }
 
 # add_volume NAME PATH: from the next boot, PATH is a plain directory on the host's disk, outside the overlay.
