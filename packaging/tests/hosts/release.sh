@@ -133,9 +133,14 @@ scenario_release_completes_restore() {
     begin_restore_with_previous_release host1 start || return 1
     assert for_each_host install_agent || return 1
     assert clear_breakpoint host1 || return 1
-    assert await 120 api_reports host1 /v1/history '"kind":"restore","outcome":"succeeded"' || return 1
-    restore_completes "$backup" || return 1
-    assert grep -q 'only joins remain' "$hosts_work/restore.out" || return 1
+    assert await 120 api_reports host1 /v1/history "\"subject\":\"${backup##*/}\",\"outcome\":\"succeeded\"" || return 1
+    # The previous release has not recorded which backup it restored, so repeating the command cannot continue.
+    assert exits_with 3 restore_with_consent "$backup" || return 1
+    assert output_contains "finish the joins of the earlier restore first: etcd-agentctl --host $ssh_hosts rebuild" || return 1
+    assert exits_with 0 on_all_hosts rebuild --settle 0 --accept-loss host2,host3 || return 1
+    log "$output"
+    assert output_contains 'only joins remain' || return 1
+    has_restored_old_snapshot || return 1
     log "$(remotely history)"
 }
 
