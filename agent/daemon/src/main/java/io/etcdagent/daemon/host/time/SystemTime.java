@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.host.time;
 
+import java.time.Clock;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.concurrent.Semaphore;
@@ -8,9 +9,11 @@ import java.util.concurrent.TimeUnit;
 /** The {@link Time} implementation that uses the system clocks and real threads. */
 public class SystemTime implements Time {
 
+    private final Clock clock = Clock.systemUTC();
+
     @Override
     public Instant now() {
-        return Instant.now();
+        return clock.instant();
     }
 
     @Override
