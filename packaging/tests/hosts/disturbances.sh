@@ -134,6 +134,8 @@ scenario_disturbance_page_is_damaged() {
     local old_pid
     assert make_leader host1 || return 1
     assert put_repeatedly /cold cold-value-that-nobody-reads 3000 || return 1
+    # A page's place in the file says nothing about its age. These keep the current value and the last page intact.
+    assert put_repeatedly /cold value-that-clients-read 500 || return 1
     assert await 30 zero_pages_in_middle host2 cold-value-that-nobody-reads || return 1
     old_pid=$(main_pid host2 etcd)
 
