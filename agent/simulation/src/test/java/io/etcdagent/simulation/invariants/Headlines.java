@@ -1,5 +1,6 @@
 package io.etcdagent.simulation.invariants;
 
+import io.etcdagent.ctl.TestTerminals;
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -9,10 +10,7 @@ import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.text.Paragraph;
 import io.etcdagent.simulation.host.SimulatedHost;
-import java.io.BufferedReader;
-import java.io.Reader;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -84,16 +82,7 @@ public final class Headlines {
     /** Returns the reasons that a list of these hosts shows. */
     public static List<Reason> merge(List<SimulatedHost> order, Map<SimulatedHost, HealthReport> reports) {
         String hosts = order.stream().map(host -> "ssh://" + host.name()).collect(Collectors.joining(","));
-        Terminal terminal = new Terminal(
-                System.out,
-                System.err,
-                new BufferedReader(Reader.nullReader()),
-                false,
-                false,
-                false,
-                Optional.empty(),
-                Paragraph.UNLIMITED,
-                Paragraph.UNLIMITED);
+        Terminal terminal = TestTerminals.nonInteractive(System.out, System.err);
         EtcdAgentCtl ctl = new EtcdAgentCtl(terminal, Map.of("ETCD_AGENTCTL_HOST", hosts), InstantSource.system());
         try {
             Map<AgentHost, HealthReport> byAgent = new LinkedHashMap<>();
