@@ -329,9 +329,7 @@ public final class HealthMonitor implements AutoCloseable {
                 .equals(latestFull.unit().flatMap(UnitState::invocationId));
         boolean full = fullCheckRequested.getAndSet(false) || onDemand || newInvocation || isFullCheckDue();
         Optional<ClusterView> routineView = full ? Optional.empty() : probe.observeRoutine();
-        ClusterView view = routineView.isPresent()
-                ? routineView.get()
-                : forDecision ? probe.observe(unitStatus.state()) : probe.observeForDisplay(unitStatus.state());
+        ClusterView view = routineView.isPresent() ? routineView.get() : probe.observe(unitStatus.state(), forDecision);
         if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= HighWaterMarks.MIN_PUBLISH_DELTA) {
             busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
         }

@@ -210,23 +210,6 @@ public final class ClusterProbe {
     }
 
     /**
-     * Probes all members and reads the alarms. Use this for decisions.
-     *
-     * @param unit the current state of the unit, or empty if it could not be read
-     */
-    public ClusterView observe(Optional<UnitState> unit) throws InterruptedException {
-        return probe(unit, true);
-    }
-
-    /**
-     * Probes all members, but skips the alarms if the statuses show that there are none. Every alarm request appends a
-     * Raft entry, so polling the alarms would cause constant writes on an idle cluster.
-     */
-    public ClusterView observeForDisplay(Optional<UnitState> unit) throws InterruptedException {
-        return probe(unit, false);
-    }
-
-    /**
      * Probes all members with a single status call each, as long as the cluster is healthy. If all members report the
      * same leader and term as in the last probe, the quorum has been intact since then, because a leader that loses its
      * quorum steps down and its followers then report no leader.
@@ -297,7 +280,14 @@ public final class ClusterProbe {
         return list.map(MemberList::clusterId).map(dataLoss).orElse(DataLoss.NONE);
     }
 
-    private ClusterView probe(Optional<UnitState> unit, boolean forDecision) throws InterruptedException {
+    /**
+     * Probes all members.
+     *
+     * @param unit the current state of the unit, or empty if it could not be read
+     * @param forDecision if false, skips the alarms if the statuses show that there are none. Every alarm request
+     *     appends a Raft entry, so polling the alarms would cause constant writes on an idle cluster
+     */
+    public ClusterView observe(Optional<UnitState> unit, boolean forDecision) throws InterruptedException {
         pendingSwitch.getAndSet(Optional.empty()).ifPresent(Runnable::run);
         localEndpoint = localEndpointSource.get();
         Deadline deadline = time.after(PROBE_TIMEOUT);

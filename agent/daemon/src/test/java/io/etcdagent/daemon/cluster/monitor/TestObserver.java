@@ -57,7 +57,7 @@ public final class TestObserver implements AutoCloseable {
     }
 
     public ClusterView observe() throws InterruptedException {
-        return probe.observe(Optional.empty());
+        return probe.observe(Optional.empty(), /* forDecision= */ true);
     }
 
     /** Probes until the member list is confirmed and the local member is known. */

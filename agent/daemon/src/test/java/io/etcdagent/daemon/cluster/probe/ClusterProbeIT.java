@@ -93,7 +93,7 @@ class ClusterProbeIT {
 
     private static ClusterView observeRoutine(TestObserver observer) throws InterruptedException {
         Optional<ClusterView> view = observer.probe().observeRoutine();
-        return view.isPresent() ? view.get() : observer.probe().observeForDisplay(Optional.empty());
+        return view.isPresent() ? view.get() : observer.probe().observe(Optional.empty(), /* forDecision= */ false);
     }
 
     private static double countRoutineCalls(TestObserver observer, EtcdProcess member) throws Exception {
