@@ -225,12 +225,12 @@ public final class ClusterProbe {
     /** Probes any confirmed member list at its advertised URLs, without switching to it. No member counts as local. */
     public ClusterView preview(MemberList list) {
         Deadline deadline = time.after(PROBE_TIMEOUT);
-        Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         List<MemberObservation> observations = new ArrayList<>();
         Set<MemberId> foreignAddresses = Set.of();
         try {
             foreignAddresses = findForeignAddresses(list.members());
-            queryAll(Optional.of(list.clusterId()), list.members().stream().map(ProbeTarget::of), responses, deadline);
+            Map<ProbeTarget, ProbeResponse> responses = queryAll(
+                    Optional.of(list.clusterId()), list.members().stream().map(ProbeTarget::of), deadline);
             // A member that was forked off still responds with the expected IDs.
             responses.replaceAll(
                     (target, response) -> response.confirmedList().orElse(list).equals(list)
@@ -292,12 +292,8 @@ public final class ClusterProbe {
         localEndpoint = localEndpointSource.get();
         Deadline deadline = time.after(PROBE_TIMEOUT);
         ProbeTarget localTarget = localTarget();
-        Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(
-                cache.clusterId(),
-                Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())),
-                responses,
-                deadline);
+        Map<ProbeTarget, ProbeResponse> responses = queryAll(
+                cache.clusterId(), Stream.concat(Stream.of(localTarget), remoteTargets(cache.list())), deadline);
         Optional<ClusterMismatch> mismatch = detectMismatch(localTarget.findResponse(responses));
         if (mismatch.isPresent()) {
             // Discard the response, because it describes a different cluster.
@@ -322,7 +318,8 @@ public final class ClusterProbe {
         cache.updateCopy(cache.claimedId().filter(foreignAddresses::contains).isPresent()
                 && isCopy(list.orElseThrow(), localResponse.status().isPresent(), unit, deadline));
         // Query any members that were added since the list was cached.
-        queryAll(cache.clusterId(), remoteTargets(list), responses, deadline);
+        Stream<ProbeTarget> added = remoteTargets(list).filter(target -> !responses.containsKey(target));
+        responses.putAll(queryAll(cache.clusterId(), added, deadline));
 
         boolean confirmed = list.isPresent() && isConfirmed(list.get(), responses.values());
         if (confirmed || (reportedList.isPresent() && cache.list().isEmpty())) {
@@ -483,8 +480,7 @@ public final class ClusterProbe {
 
     /** Returns whether the target responds to a new query, whatever it has answered before in this probe. */
     private boolean responds(ProbeTarget target, Deadline deadline) throws InterruptedException {
-        Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(cache.clusterId(), Stream.of(target), responses, deadline);
+        Map<ProbeTarget, ProbeResponse> responses = queryAll(cache.clusterId(), Stream.of(target), deadline);
         return target.findResponse(responses).status().isPresent();
     }
 
@@ -577,15 +573,10 @@ public final class ClusterProbe {
         if (confirmedLists(responses.values()).findAny().isPresent()) {
             return;
         }
-        Map<ProbeTarget, ProbeResponse> replacements = new LinkedHashMap<>();
-        queryAll(
-                cache.clusterId(),
-                responses.values().stream()
-                        .flatMap(response -> response.misdirected().stream())
-                        .map(ProbeTarget::anyMemberAt),
-                replacements,
-                deadline);
-        replacements.forEach((target, response) -> {
+        Stream<ProbeTarget> replacements = responses.values().stream()
+                .flatMap(response -> response.misdirected().stream())
+                .map(ProbeTarget::anyMemberAt);
+        queryAll(cache.clusterId(), replacements, deadline).forEach((target, response) -> {
             if (response.confirmedList().map(MemberList::clusterId).equals(cache.clusterId())) {
                 responses.putIfAbsent(target, response);
             }
@@ -603,12 +594,9 @@ public final class ClusterProbe {
             return Optional.empty();
         }
         ConfiguredMember configured = ConfiguredMember.of(local, Optional.empty());
-        Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
-        queryAll(
-                cache.clusterId(),
-                local.guessPeerClientUrls(localEndpoint).stream().map(ProbeTarget::anyMemberAt),
-                responses,
-                deadline);
+        Stream<ProbeTarget> peers =
+                local.guessPeerClientUrls(localEndpoint).stream().map(ProbeTarget::anyMemberAt);
+        Map<ProbeTarget, ProbeResponse> responses = queryAll(cache.clusterId(), peers, deadline);
         Optional<MemberList> confirmedList = confirmedLists(responses.values())
                 .filter(list -> list.members().stream()
                         .flatMap(member -> member.peerUrls().stream())
@@ -673,11 +661,9 @@ public final class ClusterProbe {
             StoredCluster stored, Optional<UnitState> unit, Map<ProbeTarget, ProbeResponse> responses)
             throws InterruptedException {
         MemberList list = stored.members();
-        queryAll(
-                Optional.of(list.clusterId()),
-                remoteTargets(Optional.of(list.without(stored.owner()))),
-                responses,
-                time.after(CALL_TIMEOUT));
+        Stream<ProbeTarget> peers = remoteTargets(Optional.of(list.without(stored.owner())))
+                .filter(target -> !responses.containsKey(target));
+        responses.putAll(queryAll(Optional.of(list.clusterId()), peers, time.after(CALL_TIMEOUT)));
         boolean notReady =
                 stored.blank() || unit.filter(UnitState::isAwaitingReadiness).isPresent();
         if (!notReady
@@ -708,25 +694,22 @@ public final class ClusterProbe {
         return 2 * missing.size() > peers.size() ? missing : List.of();
     }
 
-    /** Queries, in parallel, the targets that are not in {@code responses} yet. */
-    private void queryAll(
-            Optional<ClusterId> expectedCluster,
-            Stream<ProbeTarget> targets,
-            Map<ProbeTarget, ProbeResponse> responses,
-            Deadline deadline)
+    /** Queries the targets in parallel, and returns the responses in that order, in a modifiable map. */
+    private Map<ProbeTarget, ProbeResponse> queryAll(
+            Optional<ClusterId> expectedCluster, Stream<ProbeTarget> targets, Deadline deadline)
             throws InterruptedException {
-        List<ProbeTarget> pending = targets.filter(target -> !responses.containsKey(target))
-                .distinct()
-                .toList();
+        List<ProbeTarget> pending = targets.distinct().toList();
 
         List<Callable<ProbeResponse>> calls = pending.stream()
                 .<Callable<ProbeResponse>>map(target -> () -> query(target, expectedCluster, deadline))
                 .toList();
         List<Future<ProbeResponse>> futures =
                 executor.invokeAll(calls, deadline.remaining().toNanos(), TimeUnit.NANOSECONDS);
+        Map<ProbeTarget, ProbeResponse> responses = new LinkedHashMap<>();
         for (int i = 0; i < pending.size(); i++) {
             responses.put(pending.get(i), awaitResponse(pending.get(i), futures.get(i)));
         }
+        return responses;
     }
 
     private static ProbeResponse awaitResponse(ProbeTarget target, Future<ProbeResponse> future)
