@@ -17,10 +17,8 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.Objects;
 import java.util.concurrent.ExecutorService;
 
 /**
@@ -110,25 +108,23 @@ public final class LinkProbe {
      * @param onDemand whether a caller is waiting for this check
      */
     public ClusterView apply(ClusterView cluster, boolean onDemand) throws InterruptedException {
-        Map<MemberId, URI> followers = new LinkedHashMap<>();
-        cluster.servingVoters().stream()
+        List<MemberId> followers = cluster.servingVoters().stream()
                 .sorted(Comparator.comparing(Member::name))
                 .flatMap(voter -> cluster.observation(voter.id()).stream())
                 .filter(voter -> !voter.isLeader() && reportsActivePeers(voter))
-                .forEach(voter ->
-                        followers.put(voter.member().id(), voter.endpoint().orElseThrow()));
+                .map(voter -> voter.member().id())
+                .toList();
         // A refutation must outlast an election, or each one would make an outdated report count again.
         scrapes.keySet().removeIf(id -> cluster.find(id).isEmpty());
         if (followers.size() < 2) {
             return cluster;
         }
-        refresh(followers, onDemand);
+        refresh(followers, cluster, onDemand);
 
-        List<MemberId> ids = List.copyOf(followers.keySet());
         List<Finding> findings = new ArrayList<>();
-        for (int index = 0; index < ids.size(); index++) {
-            MemberId first = ids.get(index);
-            for (MemberId second : ids.subList(index + 1, ids.size())) {
+        for (int index = 0; index < followers.size(); index++) {
+            MemberId first = followers.get(index);
+            for (MemberId second : followers.subList(index + 1, followers.size())) {
                 int ends = (reportsLost(first, second) ? 1 : 0) + (reportsLost(second, first) ? 1 : 0);
                 if (ends > 0) {
                     findings.add(
@@ -151,15 +147,15 @@ public final class LinkProbe {
         return scrape != null && scrape.reportsLost(peer);
     }
 
-    private void refresh(Map<MemberId, URI> followers, boolean onDemand) throws InterruptedException {
+    private void refresh(List<MemberId> followers, ClusterView cluster, boolean onDemand) throws InterruptedException {
         long now = time.nanos();
-        List<MemberId> due = followers.keySet().stream()
+        List<MemberId> due = followers.stream()
                 .filter(id -> !scrapes.containsKey(id) || !scrapes.get(id).isCurrent(now, onDemand))
                 .toList();
         Map<MemberId, EtcdMetrics> results = ParallelCalls.run(executor, TIMEOUT, due, id -> {
-            URI endpoint = Objects.requireNonNull(followers.get(id));
+            URI endpoint = cluster.endpoint(id).orElseThrow();
             return () -> EtcdMetrics.parse(
-                    http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::containsKey);
+                    http.readMetrics(endpoint, EtcdMetrics.SAMPLE, TIMEOUT), now, followers::contains);
         });
         for (MemberId id : due) {
             Map<MemberId, InactivePeer> known =
