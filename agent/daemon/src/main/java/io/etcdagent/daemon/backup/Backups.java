@@ -349,15 +349,11 @@ public final class Backups implements AutoCloseable {
                 .filter(observation -> !observation.member().learner()
                         && cluster.isServing(observation.member())
                         && !cluster.isDiverged(observation.member())
-                        && (cluster.dataLoss()
-                                        .claims()
-                                        .containsKey(observation.member().id())
-                                || !cluster.rolledBackMembers()
-                                        .containsKey(observation.member().id())))
+                        && (cluster.dataLoss().claims().containsKey(observation.id())
+                                || !cluster.rolledBackMembers().containsKey(observation.id())))
                 .sorted(Comparator.comparingInt((MemberObservation observation) -> priority(cluster, observation))
-                        .thenComparing(
-                                observation -> observation.member().id().hex().equals(lastId))
-                        .thenComparing(observation -> observation.member().id()))
+                        .thenComparing(observation -> observation.id().hex().equals(lastId))
+                        .thenComparing(MemberObservation::id))
                 .toList();
     }
 
@@ -367,14 +363,12 @@ public final class Backups implements AutoCloseable {
      * backups.
      */
     private static int priority(ClusterView cluster, MemberObservation candidate) {
-        boolean claimed =
-                cluster.dataLoss().claims().containsKey(candidate.member().id());
+        boolean claimed = cluster.dataLoss().claims().containsKey(candidate.id());
         return (claimed ? 2 : 0) + (candidate.isLeader() ? 1 : 0);
     }
 
     private static OptionalInt localPosition(ClusterView cluster, Stream<MemberObservation> candidates) {
-        List<MemberId> order =
-                candidates.map(MemberObservation::member).map(Member::id).toList();
+        List<MemberId> order = candidates.map(MemberObservation::id).toList();
         int position = cluster.localId().map(order::indexOf).orElse(-1);
         return position < 0 ? OptionalInt.empty() : OptionalInt.of(position);
     }

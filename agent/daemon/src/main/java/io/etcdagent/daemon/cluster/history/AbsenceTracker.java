@@ -56,7 +56,7 @@ final class AbsenceTracker {
             return !(record instanceof CachedDisruption.State.Absent);
         }
         Disruption disruption = present.stored().disruption();
-        return disruption.memberId().equals(observation.member().id().hex())
+        return disruption.memberId().equals(observation.id().hex())
                 && (disruption.isKeepingMemberDown()
                         || observation.liveness() == Liveness.DEAD
                         || absence.compareTo(MAX_PLANNED_ABSENCE) < 0);

@@ -153,7 +153,7 @@ public final class DivergenceDetector implements AutoCloseable {
                 .filter(id -> verdict.groups().stream()
                         .noneMatch(group -> group.members().contains(id)))
                 .anyMatch(id -> comparableMembers(view).stream()
-                        .anyMatch(member -> member.member().id().equals(id)));
+                        .anyMatch(member -> member.id().equals(id)));
     }
 
     /** Returns the findings about the current cluster and members. A replacement or a rebuild changes the ID. */
@@ -173,7 +173,7 @@ public final class DivergenceDetector implements AutoCloseable {
     private static List<MemberObservation> comparableMembers(ClusterView view) {
         return view.observations().stream()
                 .filter(member -> view.isServing(member.member())
-                        && !view.rolledBackMembers().containsKey(member.member().id()))
+                        && !view.rolledBackMembers().containsKey(member.id()))
                 .filter(member ->
                         !member.member().learner() && view.dataLoss().cluster().isEmpty())
                 .toList();
@@ -277,12 +277,10 @@ public final class DivergenceDetector implements AutoCloseable {
                     break;
                 }
                 if (relation == Relation.DIFFERENT) {
-                    differentPairs.add(
-                            Set.of(first.member().id(), member.member().id()));
+                    differentPairs.add(Set.of(first.id(), member.id()));
                 }
             }
-            byFirst.computeIfAbsent(representative, key -> new ArrayList<>())
-                    .add(member.member().id());
+            byFirst.computeIfAbsent(representative, key -> new ArrayList<>()).add(member.id());
         }
         List<Group> groups = byFirst.values().stream().map(Group::new).toList();
         if (groups.size() > 1 && differentPairs.isEmpty()) {

@@ -150,7 +150,7 @@ public final class ClusterAccess {
         }
         return latestView().observations().stream()
                 .filter(observation -> observation.member().name().equals(nameOrId)
-                        || observation.member().id().hex().equals(nameOrId))
+                        || observation.id().hex().equals(nameOrId))
                 .findFirst()
                 .flatMap(MemberObservation::endpoint)
                 .map(connections::get)

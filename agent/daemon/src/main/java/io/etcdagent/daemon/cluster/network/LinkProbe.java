@@ -112,7 +112,7 @@ public final class LinkProbe {
                 .sorted(Comparator.comparing(Member::name))
                 .flatMap(voter -> cluster.observation(voter.id()).stream())
                 .filter(voter -> !voter.isLeader() && reportsActivePeers(voter))
-                .map(voter -> voter.member().id())
+                .map(MemberObservation::id)
                 .toList();
         // A refutation must outlast an election, or each one would make an outdated report count again.
         scrapes.keySet().removeIf(id -> cluster.find(id).isEmpty());

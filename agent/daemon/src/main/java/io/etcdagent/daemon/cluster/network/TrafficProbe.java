@@ -90,8 +90,7 @@ public final class TrafficProbe {
         for (int index = 0; index < voters.size(); index++) {
             for (MemberObservation second : voters.subList(index + 1, voters.size())) {
                 List<MemberObservation> ends = List.of(voters.get(index), second);
-                List<MemberId> link =
-                        ends.stream().map(end -> end.member().id()).toList();
+                List<MemberId> link = ends.stream().map(MemberObservation::id).toList();
                 long silent =
                         ends.stream().filter(end -> end.status().isEmpty()).count();
                 long notReceiving = link.stream()
@@ -119,7 +118,7 @@ public final class TrafficProbe {
         Map<MemberId, Map<MemberId, String>> earlier = counters;
         counters = new HashMap<>();
         ParallelCalls.run(executor, TIMEOUT, responding, voter -> () -> readCounters(voter))
-                .forEach((voter, values) -> counters.put(voter.member().id(), values));
+                .forEach((voter, values) -> counters.put(voter.id(), values));
         Map<MemberId, Set<MemberId>> senders = new HashMap<>();
         counters.forEach((id, current) -> {
             if (earlier.containsKey(id)) {

@@ -146,7 +146,7 @@ public final class OtherClusterDetector implements AutoCloseable {
         urls.addAll(knownEndpoints);
         for (MemberObservation observation : view.observations()) {
             observation.endpoint().ifPresent(knownEndpoints::add);
-            knownMembers.put(observation.member().id(), observation.member());
+            knownMembers.put(observation.id(), observation.member());
             if (view.isServing(observation.member())) {
                 observation.endpoint().ifPresent(urls::remove);
             } else {

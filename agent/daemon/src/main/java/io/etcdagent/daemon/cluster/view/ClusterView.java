@@ -182,6 +182,10 @@ public record ClusterView(
             Optional<TlsFailure> tlsFailure,
             boolean rejectsAgent) {
 
+        public MemberId id() {
+            return member.id();
+        }
+
         /** Returns whether the member has joined, responds and, if it is a voter, serves linearizable reads. */
         public boolean isHealthy() {
             return member.isStarted() && status.isPresent() && readFailure.isEmpty();
@@ -262,8 +266,7 @@ public record ClusterView(
         for (MemberObservation observation : observations) {
             observation
                     .status()
-                    .filter(status ->
-                            status.memberId().equals(observation.member().id()))
+                    .filter(status -> status.memberId().equals(observation.id()))
                     .ifPresent(status -> statuses.put(observation.member(), status));
         }
         return statuses;
@@ -665,7 +668,7 @@ public record ClusterView(
 
     public Optional<MemberObservation> observation(MemberId id) {
         for (MemberObservation observation : observations) {
-            if (observation.member().id().equals(id)) {
+            if (observation.id().equals(id)) {
                 return Optional.of(observation);
             }
         }
@@ -800,7 +803,7 @@ public record ClusterView(
     private List<Finding> allFindings() {
         MemberId local = localId.orElse(MemberId.NONE);
         List<Finding> clientFailures = Finding.merge(observations.stream().flatMap(peer -> {
-            List<MemberId> peers = List.of(peer.member().id());
+            List<MemberId> peers = List.of(peer.id());
             Detail port = new Detail.Port(peer.endpoint().map(UrlHost::port).orElse(0), /* client= */ true);
             return peer.tlsFailure().stream()
                     .map(failure ->
