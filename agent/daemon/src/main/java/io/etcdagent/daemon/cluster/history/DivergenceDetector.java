@@ -208,7 +208,7 @@ public final class DivergenceDetector implements AutoCloseable {
                 groups.stream().flatMap(group -> group.members().stream()).toList();
         List<Finding> findings = new ArrayList<>(applicableFindings(verdict, view));
         findings.removeIf(finding -> compared.containsAll(finding.suspects(view)));
-        findings.addAll(judge(groups, view));
+        findings.addAll(judge(groups, compared, view));
         log.info("Compared the members' data: {}", groups.size() == 1 ? "it is the same" : "it differs");
         ClusterId cluster = view.members().orElseThrow().clusterId();
         if (!findings.equals(verdict.findings())) {
@@ -231,12 +231,10 @@ public final class DivergenceDetector implements AutoCloseable {
         verdict = new Verdict(Optional.of(cluster), groups, List.copyOf(findings));
     }
 
-    private static List<Finding> judge(List<Group> groups, ClusterView view) {
+    private static List<Finding> judge(List<Group> groups, List<MemberId> compared, ClusterView view) {
         if (groups.size() == 1) {
             return List.of();
         }
-        List<MemberId> compared =
-                groups.stream().flatMap(group -> group.members().stream()).toList();
         Group majority = findMajority(groups, view).orElse(null);
         if (majority != null) {
             return compared.stream()
