@@ -117,12 +117,12 @@ public final class AgentRoutes {
                 new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
                 new Route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
                 text("/openapi.yaml", YAML, request -> openApi()),
-                data(Routes.KEYS, this::keys),
-                new Route(Method.GET, Routes.KEYS + "/{key}", Role.INSPECT, Routes.JSON, this::key),
-                data(Routes.KEYS + "/{key}/history", this::keyHistory),
-                data(Routes.PREFIXES, this::prefixes),
-                data(Routes.LEASES, this::leases),
-                new Route(Method.GET, Routes.SNAPSHOT, Role.INSPECT, Routes.OCTET_STREAM, this::snapshot));
+                data(Routes.KEYS, Routes.JSON_LINES, AgentRoutes::keys),
+                data(Routes.KEYS + "/{key}", Routes.JSON, AgentRoutes::key),
+                data(Routes.KEYS + "/{key}/history", Routes.JSON_LINES, AgentRoutes::keyHistory),
+                data(Routes.PREFIXES, Routes.JSON_LINES, AgentRoutes::prefixes),
+                data(Routes.LEASES, Routes.JSON_LINES, request -> new LeasesQuery(isSerializable(request))),
+                data(Routes.SNAPSHOT, Routes.OCTET_STREAM, AgentRoutes::snapshot));
     }
 
     /** Returns the metrics route, which is also served by the loopback listener. */
@@ -130,7 +130,7 @@ public final class AgentRoutes {
         return text(Routes.METRICS, METRICS_TEXT, request -> page.get());
     }
 
-    /** Computes a non-streaming response body. */
+    /** Computes a non-streaming response body, or the query for a streaming one. */
     @FunctionalInterface
     private interface Handler<T> {
         T handle(Request request) throws ApiException;
@@ -158,8 +158,11 @@ public final class AgentRoutes {
         return new Route(Method.GET, path, Role.OBSERVE, Routes.JSON_LINES, endpoint);
     }
 
-    private static Route data(String path, Endpoint endpoint) {
-        return new Route(Method.GET, path, Role.INSPECT, Routes.JSON_LINES, endpoint);
+    private Route data(String path, String mediaType, Handler<Query> parser) {
+        return new Route(Method.GET, path, Role.INSPECT, mediaType, request -> {
+            Query query = parser.handle(request);
+            return new Response.Body(mediaType, output -> agent.data().execute(query, output));
+        });
     }
 
     private static Response.Document document(int status, Record message) {
@@ -298,7 +301,7 @@ public final class AgentRoutes {
                         .changeRollout(targetState, RequestParser.parseRolloutChange(request), request.caller()));
     }
 
-    private Response keys(Request request) throws ApiException {
+    private static Query keys(Request request) throws ApiException {
         KeysQuery query = new KeysQuery(
                 request.bytesParameter("prefix"),
                 revision(request),
@@ -308,46 +311,30 @@ public final class AgentRoutes {
         if (query.keysOnly() && query.valueBytes() > 0) {
             throw ProblemType.BAD_REQUEST.toException("keysOnly and valueBytes are mutually exclusive.");
         }
-        return jsonLines(query);
+        return query;
     }
 
-    private Response key(Request request) throws ApiException {
-        return streamingBody(
-                Routes.JSON,
-                new KeyQuery(
-                        request.pathVariableBytes("key"),
-                        revision(request),
-                        isSerializable(request),
-                        valueBytes(request, Integer.MAX_VALUE)));
+    private static Query key(Request request) throws ApiException {
+        return new KeyQuery(
+                request.pathVariableBytes("key"),
+                revision(request),
+                isSerializable(request),
+                valueBytes(request, Integer.MAX_VALUE));
     }
 
-    private Response keyHistory(Request request) throws ApiException {
-        return jsonLines(
-                new HistoryQuery(request.pathVariableBytes("key"), revision(request), isSerializable(request)));
+    private static Query keyHistory(Request request) throws ApiException {
+        return new HistoryQuery(request.pathVariableBytes("key"), revision(request), isSerializable(request));
     }
 
-    private Response prefixes(Request request) throws ApiException {
+    private static Query prefixes(Request request) throws ApiException {
         OptionalInt depth = request.stringParameter("depth").isEmpty()
                 ? OptionalInt.empty()
                 : OptionalInt.of((int) request.longParameter("depth", 0, PrefixSizes.MAX_DEPTH));
-        return jsonLines(
-                new PrefixesQuery(request.bytesParameter("prefix"), depth, revision(request), isSerializable(request)));
+        return new PrefixesQuery(request.bytesParameter("prefix"), depth, revision(request), isSerializable(request));
     }
 
-    private Response leases(Request request) throws ApiException {
-        return jsonLines(new LeasesQuery(isSerializable(request)));
-    }
-
-    private Response snapshot(Request request) throws ApiException {
-        return streamingBody(Routes.OCTET_STREAM, new SnapshotQuery(request.stringParameter("member")));
-    }
-
-    private Response jsonLines(Query query) {
-        return streamingBody(Routes.JSON_LINES, query);
-    }
-
-    private Response streamingBody(String mediaType, Query query) {
-        return new Response.Body(mediaType, output -> agent.data().execute(query, output));
+    private static Query snapshot(Request request) throws ApiException {
+        return new SnapshotQuery(request.stringParameter("member"));
     }
 
     private static long revision(Request request) throws ApiException {
