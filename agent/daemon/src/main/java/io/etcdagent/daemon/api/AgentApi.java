@@ -34,6 +34,7 @@ import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.OperationEvent;
+import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutChangeRequest;
@@ -101,6 +102,11 @@ public record AgentApi(
                 cluster.rollbacks(),
                 reports.rollouts()::abortActive);
         AgentMetrics metrics = new AgentMetrics(host.identity().agentVersion(), counters, reports);
+        Uploader uploader = (requestId, bytes, content) -> {
+            // Otherwise the restore would cause that restart, which deletes the copy.
+            restartCheck.refuseIfRestarting(OperationKind.RESTORE);
+            return uploads.receive(requestId, bytes, content);
+        };
         return new AgentApi(
                 health,
                 new OperationsApi(reports.operations(), restartCheck),
@@ -111,7 +117,7 @@ public record AgentApi(
                 reports.localChecks().guard()::decide,
                 backups::view,
                 backups::submit,
-                new UploadsApi(uploads, restartCheck),
+                uploader,
                 metrics::render);
     }
 
@@ -137,7 +143,8 @@ public record AgentApi(
     /** Receives the file for a restore, which can take hours. The caller must release the result. */
     @FunctionalInterface
     public interface Uploader {
-        Uploads.Hold receive(String requestId, long bytes, InputStream content) throws ApiException;
+        Uploads.Hold receive(String requestId, long bytes, InputStream content)
+                throws ApiException, RequestRefusedException;
     }
 
     /** Reports the health of this node and the cluster. Does not require a quorum. */

@@ -261,7 +261,7 @@ public final class AgentRoutes {
         RequestParser.checkRequestId(requestId);
         RequestBody body = request.upload();
         return new Response.Body(Routes.JSON_LINES, output -> {
-            Uploads.Hold copy = agent.uploader().receive(requestId, body.length(), body);
+            Uploads.Hold copy = receive(requestId, body);
             try {
                 output.write(new byte[] {'\n'}, 0, 1);
                 CompletableFuture<Boolean> disconnected = new CompletableFuture<>();
@@ -273,6 +273,14 @@ public final class AgentRoutes {
                 copy.release();
             }
         });
+    }
+
+    private Uploads.Hold receive(String requestId, RequestBody body) throws ApiException {
+        try {
+            return agent.uploader().receive(requestId, body.length(), body);
+        } catch (RequestRefusedException e) {
+            throw OperationsApi.toApiException(e);
+        }
     }
 
     private AcceptedRollback acceptRollback(Request request) throws ApiException {

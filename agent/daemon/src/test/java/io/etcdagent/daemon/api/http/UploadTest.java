@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.api.UploadsApi;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.restore.Uploads;
 import io.etcdagent.protocol.client.AgentClient;
@@ -22,7 +21,6 @@ import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
-import java.util.Optional;
 import java.util.Random;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -49,7 +47,7 @@ class UploadTest {
         copy = directory.resolve("copy-for-restore-r1");
         // Without heartbeats, only the end of the connection can delete a copy.
         server = new UnixListenerFixture(UnixListenerFixture.noTimers());
-        server.api.uploader = new UploadsApi(new Uploads(directory, new SystemTime()), kind -> Optional.empty());
+        server.api.uploader = new Uploads(directory, new SystemTime())::receive;
     }
 
     @AfterEach
