@@ -124,13 +124,7 @@ final class KeyScanner {
                     output::onDisconnect);
             if (read.isPresent()) {
                 KeyPage nextPage = read.get();
-                planner.recordPage(
-                        nextPage.entries().size(),
-                        nextPage.firstKey(),
-                        nextPage.lastKey(),
-                        nextPage.length(),
-                        nextPage.hasMore(),
-                        nextPage.count());
+                planner.recordPage(nextPage);
                 return new Page(nextPage, hasValues);
             }
             if (!planner.shrink()) {

@@ -93,22 +93,16 @@ final class PagePlanner {
         return limit;
     }
 
-    /**
-     * Advances past a page and adapts the subrange and the limit.
-     *
-     * @param keys the number of keys in the page
-     * @param first the first key of the page, if any
-     * @param last the last key of the page, if any
-     * @param bytes the page size
-     * @param more whether the subrange has more keys
-     * @param count the number of keys in the subrange
-     */
-    void recordPage(int keys, byte[] first, byte[] last, int bytes, boolean more, long count) {
-        if (more) {
+    /** Advances past a page and adapts the subrange and the limit. */
+    void recordPage(KeyPage page) {
+        int keys = page.entries().size();
+        if (page.hasMore()) {
+            byte[] first = page.firstKey();
+            byte[] last = page.lastKey();
             // The successor of a key is the key followed by a zero byte.
             from = Arrays.copyOf(last, last.length + 1);
             depthStep = 1;
-            if (count > (long) MAX_PAGES_PER_SUBRANGE * limit) {
+            if (page.count() > (long) MAX_PAGES_PER_SUBRANGE * limit) {
                 int commonPrefixLength = Arrays.mismatch(first, last);
                 depth = Math.min(
                         last.length, Math.max(depth + 1, commonPrefixLength < 0 ? first.length : commonPrefixLength));
@@ -121,7 +115,7 @@ final class PagePlanner {
             depthStep = small ? depthStep * 2 : 1;
         }
         if (keys > 0) {
-            long keysPerPage = Math.max(1, (long) sizes.targetBytes() * keys / Math.max(1, bytes));
+            long keysPerPage = Math.max(1, (long) sizes.targetBytes() * keys / Math.max(1, page.length()));
             limit = (int) Math.min(Math.min(keysPerPage, (long) limit * GROWTH_FACTOR), sizes.maxKeys());
         }
     }

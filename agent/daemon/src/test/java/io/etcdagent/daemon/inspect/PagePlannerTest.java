@@ -5,11 +5,16 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.google.protobuf.ByteString;
+import io.etcdagent.daemon.etcd.client.KeyEntry;
 import io.etcdagent.daemon.etcd.client.KeyPage;
+import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.inspect.PagePlanner.PageSizes;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
 import java.util.NavigableSet;
 import java.util.Random;
@@ -36,17 +41,16 @@ class PagePlannerTest {
             pages++;
             keysCounted += subrange.size();
             assertTrue(pages < 100_000, "the scan does not terminate");
-            byte[] first = page.isEmpty() ? EMPTY : page.get(0);
-            byte[] last = page.isEmpty() ? EMPTY : page.get(page.size() - 1);
-            planner.recordPage(
-                    page.size(),
-                    first,
-                    last,
-                    page.size() * BYTES_PER_KEY,
-                    subrange.size() > page.size(),
-                    subrange.size());
+            planner.recordPage(response(page, page.size() * BYTES_PER_KEY, subrange.size()));
         }
         return new ScanResult(keys, pages, keysCounted);
+    }
+
+    private static KeyPage response(List<byte[]> keys, int bytes, long count) {
+        List<KeyEntry> entries = keys.stream()
+                .map(key -> new KeyEntry(ByteString.copyFrom(key), ByteString.EMPTY, 1, 1, 1, 0))
+                .toList();
+        return new KeyPage(new ClusterId(1), new MemberId(1), 1, entries, count, count > keys.size(), bytes);
     }
 
     private static PagePlanner newPlanner(byte[] prefix, PageSizes sizes) {
@@ -142,9 +146,9 @@ class PagePlannerTest {
         PagePlanner planner = newPlanner(EMPTY, sizes);
         byte[] key = {'k'};
         assertEquals(16, planner.limit());
-        planner.recordPage(16, key, key, 16, true, 1_000_000);
+        planner.recordPage(response(Collections.nCopies(16, key), 16, 1_000_000));
         assertEquals(64, planner.limit());
-        planner.recordPage(64, key, key, 64 * 100, true, 1_000_000);
+        planner.recordPage(response(Collections.nCopies(64, key), 64 * 100, 1_000_000));
         assertEquals(10, planner.limit());
         assertTrue(planner.shrink());
         assertEquals(1, planner.limit());
