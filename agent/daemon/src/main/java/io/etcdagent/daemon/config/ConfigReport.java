@@ -100,12 +100,9 @@ public record ConfigReport(
     public ConfigReport withCertificates(Clock clock) {
         Instant now = clock.instant();
         List<ConfigProblem> allProblems = new ArrayList<>();
-        config.ifPresent(agentConfig -> {
-            allProblems.addAll(checkEtcdCertificates(agentConfig, now));
-            agentConfig
-                    .tlsListener()
-                    .ifPresent(listener -> allProblems.addAll(checkListenerCertificates(listener, now)));
-        });
+        config.ifPresent(agentConfig -> allProblems.addAll(checkEtcdCertificates(agentConfig, now)));
+        config.flatMap(AgentConfig::tlsListener)
+                .ifPresent(listener -> allProblems.addAll(checkListenerCertificates(listener, now)));
         return withProblems(allProblems);
     }
 
