@@ -111,7 +111,7 @@ public final class Main {
             throws InterruptedException {
         Main main = new Main(environment, out, err, platform);
         if (arguments.length > 1) {
-            return main.fail(EXIT_USAGE, "too many options; see: etcd-agent --help");
+            return main.failUsage("too many options; see: etcd-agent --help");
         }
         return switch (arguments.length == 0 ? "" : arguments[0]) {
             case "" -> main.serve();
@@ -123,7 +123,7 @@ public final class Main {
             // This check reports what the agent can read, so it must not have access to additional files.
             case "--check-config" -> main.runCheck(main::checkConfig, /* exportsUnitFiles= */ false);
             case "--check-start" -> main.runCheck(main::checkStart, /* exportsUnitFiles= */ true);
-            default -> main.fail(EXIT_USAGE, "unknown option: " + arguments[0] + "; see: etcd-agent --help");
+            default -> main.failUsage("unknown option: " + arguments[0] + "; see: etcd-agent --help");
         };
     }
 
@@ -132,9 +132,9 @@ public final class Main {
         return version == null ? "development" : version;
     }
 
-    private int fail(int status, String message) {
+    private int failUsage(String message) {
         printError(message);
-        return status;
+        return EXIT_USAGE;
     }
 
     private void printError(String message) {
@@ -169,14 +169,14 @@ public final class Main {
                             Files.exists(file) ? EnvironmentFile.read(file, environment) : Map.of(), file.toString())
                     .overriddenBy(environment, "environment");
         } catch (IOException e) {
-            return fail(EXIT_USAGE, "cannot read " + file + ": " + e.getMessage());
+            return failUsage("cannot read " + file + ": " + e.getMessage());
         }
         Optional<UnitName> unit = ConfigReport.deployment(values).flatMap(Deployment::unit);
         Optional<Command.Result> result;
         try {
             result = unit.isEmpty() ? Optional.empty() : platform.rerunAsEtcdUser(unit.get(), exportsUnitFiles);
         } catch (IOException | SystemdException e) {
-            return fail(EXIT_USAGE, "cannot run the check as etcd's user: " + e.getMessage());
+            return failUsage("cannot run the check as etcd's user: " + e.getMessage());
         }
         if (result.isEmpty()) {
             return check.applyAsInt(loadConfig(values));
@@ -197,9 +197,7 @@ public final class Main {
                         .unitUser()
                         .filter(CurrentUser::differsFrom)
                         .isPresent()) {
-            return fail(
-                    EXIT_USAGE,
-                    "only root and etcd's user can check etcd's files; run: sudo etcd-agent --check-config");
+            return failUsage("only root and etcd's user can check etcd's files; run: sudo etcd-agent --check-config");
         }
         List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
         report.config()
