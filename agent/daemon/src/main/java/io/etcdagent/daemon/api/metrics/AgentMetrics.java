@@ -94,8 +94,6 @@ public final class AgentMetrics {
                 boolean current = member.verdict() == verdict;
                 page.put("etcd_agent_member_verdict", current, member.name(), member.id(), verdict.wireName());
             }
-        }
-        for (MemberHealth member : report.members()) {
             report.reasons().stream()
                     .filter(reason -> reason.memberIds().contains(member.id()) && !reason.is(Reason.Impact.CONSEQUENCE))
                     .map(reason -> List.of(reason.id(), reason.is(Reason.Impact.WARNING) ? "warning" : "degraded"))
