@@ -31,7 +31,9 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
      */
     public Notice withDetail(String detail) {
         boolean isComplete = detail.endsWith(".") || detail.contains(": ");
-        return new Notice(summary, append(details, isComplete ? detail : detail + "."), next);
+        List<String> allDetails = new ArrayList<>(details);
+        allDetails.add(isComplete ? detail : detail + ".");
+        return new Notice(summary, allDetails, next);
     }
 
     public Notice withDetails(List<String> additionalDetails) {
@@ -48,7 +50,7 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
     }
 
     public Notice withNext(NextStep step) {
-        return new Notice(summary, details, append(next, step));
+        return withNext(List.of(step));
     }
 
     public Notice withoutSteps() {
@@ -70,12 +72,6 @@ public record Notice(String summary, List<String> details, List<NextStep> next) 
             text.append(text.toString().endsWith(".") ? " " : "; ").append(part);
         }
         return text.toString();
-    }
-
-    private static <T> List<T> append(List<T> list, T element) {
-        List<T> result = new ArrayList<>(list);
-        result.add(element);
-        return result;
     }
 
     /** Returns the summary, optionally with the first detail, which is the cause of a failure. */
