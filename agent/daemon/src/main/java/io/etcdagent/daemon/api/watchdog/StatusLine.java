@@ -9,6 +9,7 @@ import io.etcdagent.protocol.RolloutView;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
 
 /**
@@ -56,12 +57,8 @@ public final class StatusLine {
         if (health.node().stale() && minutes > 0) {
             return "health is stale (last check " + Durations.format(Duration.ofMinutes(minutes)) + " ago)";
         }
-        String verdict = switch (health.verdict()) {
-            case HEALTHY -> "healthy";
-            case DEGRADED -> "degraded";
-            case UNKNOWN -> "UNKNOWN";
-            case UNAVAILABLE -> "UNAVAILABLE";
-        };
+        String name = health.verdict().wireName();
+        String verdict = health.verdict().isWorking() ? name : name.toUpperCase(Locale.ROOT);
         boolean isNodeWorse =
                 health.node().stale() || health.verdict() != health.cluster().verdict();
         return health.reasons().stream()
