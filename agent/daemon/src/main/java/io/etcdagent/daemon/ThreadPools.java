@@ -8,7 +8,6 @@ import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
-import io.netty.channel.epoll.EpollSocketChannel;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.net.URI;
 import java.util.Optional;
@@ -54,8 +53,7 @@ final class ThreadPools implements AutoCloseable {
 
     /** Creates the connections to etcd, which run on these threads. */
     EtcdConnections connect(AgentConfig config, Optional<ClientTls> tls, Supplier<URI> localEndpoint) {
-        return new GrpcConnections(
-                eventLoop, EpollSocketChannel.class, probeExecutor, tls, config.credentials(), localEndpoint);
+        return new GrpcConnections(eventLoop, probeExecutor, tls, config.credentials(), localEndpoint);
     }
 
     @Override

@@ -15,7 +15,6 @@ import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
 import io.netty.channel.EventLoopGroup;
 import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
-import io.netty.channel.epoll.EpollSocketChannel;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -35,12 +34,7 @@ public final class TestConnections implements EtcdConnections {
 
     private TestConnections(Optional<ClientTls> tls, Optional<EtcdLogin> login, Optional<Path> certificate) {
         connections = new GrpcConnections(
-                eventLoops,
-                EpollSocketChannel.class,
-                executor,
-                tls,
-                new Credentials(login, certificate, "/etcd-agent"),
-                () -> localEndpoint);
+                eventLoops, executor, tls, new Credentials(login, certificate, "/etcd-agent"), () -> localEndpoint);
     }
 
     public static TestConnections plain() {

@@ -8,9 +8,9 @@ import io.etcdagent.daemon.etcd.net.PortState;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.grpc.ManagedChannel;
 import io.grpc.netty.NettyChannelBuilder;
-import io.netty.channel.Channel;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoopGroup;
+import io.netty.channel.epoll.EpollSocketChannel;
 import java.net.InetAddress;
 import java.net.URI;
 import java.net.UnknownHostException;
@@ -49,7 +49,6 @@ public final class GrpcConnections implements EtcdConnections {
     private static final long CLOSE_TIMEOUT_SECONDS = 2;
 
     private final EventLoopGroup eventLoops;
-    private final Class<? extends Channel> socketType;
     private final Executor executor;
     private final Optional<ClientTls> tls;
     private final Credentials credentials;
@@ -63,20 +62,18 @@ public final class GrpcConnections implements EtcdConnections {
     /**
      * Creates the cache without opening any connection.
      *
-     * @param socketType the channel type that matches {@code eventLoops}
+     * @param eventLoops must use epoll
      * @param executor runs DNS lookups and watch listeners
      * @param tls the TLS configuration for {@code https} endpoints
      * @param localEndpoint returns the configured client URL of the local member
      */
     public GrpcConnections(
             EventLoopGroup eventLoops,
-            Class<? extends Channel> socketType,
             Executor executor,
             Optional<ClientTls> tls,
             Credentials credentials,
             Supplier<URI> localEndpoint) {
         this.eventLoops = eventLoops;
-        this.socketType = socketType;
         this.executor = executor;
         this.tls = tls;
         this.credentials = credentials;
@@ -152,7 +149,7 @@ public final class GrpcConnections implements EtcdConnections {
     private NettyChannelBuilder builder(URI endpoint) {
         return builderForAddress(endpoint)
                 .eventLoopGroup(eventLoops)
-                .channelType(socketType)
+                .channelType(EpollSocketChannel.class)
                 .executor(executor)
                 .offloadExecutor(executor)
                 .flowControlWindow(FLOW_CONTROL_WINDOW_BYTES)
