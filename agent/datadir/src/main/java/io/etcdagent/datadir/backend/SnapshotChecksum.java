@@ -1,8 +1,8 @@
 package io.etcdagent.datadir.backend;
 
+import io.etcdagent.datadir.Sha256;
 import java.nio.ByteBuffer;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.HexFormat;
 import java.util.Optional;
 
@@ -15,7 +15,7 @@ public final class SnapshotChecksum {
     /** The length of the trailing checksum. */
     public static final int BYTES = 32;
 
-    private final MessageDigest digest;
+    private final MessageDigest digest = Sha256.newDigest();
     private final byte[] expected = new byte[BYTES];
     private int expectedLength;
     private long remainingBytes;
@@ -23,11 +23,6 @@ public final class SnapshotChecksum {
     /** Creates a verifier for a database of the given length, excluding the checksum. */
     public SnapshotChecksum(long databaseBytes) {
         this.remainingBytes = databaseBytes;
-        try {
-            this.digest = MessageDigest.getInstance("SHA-256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new IllegalStateException("SHA-256 is not available", e);
-        }
     }
 
     /** Consumes the next chunk without changing the buffer's position. */

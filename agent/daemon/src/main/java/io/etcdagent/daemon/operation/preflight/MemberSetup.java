@@ -8,7 +8,7 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
-import io.etcdagent.daemon.host.files.Sha256;
+import io.etcdagent.datadir.Sha256;
 import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

@@ -2,7 +2,7 @@ package io.etcdagent.daemon.operation.preflight;
 
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.files.PathLookup;
-import io.etcdagent.daemon.host.files.Sha256;
+import io.etcdagent.datadir.Sha256;
 import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;

@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.host.files;
+package io.etcdagent.datadir;
 
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
