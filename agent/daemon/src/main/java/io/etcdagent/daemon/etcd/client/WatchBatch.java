@@ -17,7 +17,6 @@ public final class WatchBatch {
 
     private final CodedInputStream input;
     private final WatchResponse metadata;
-    private boolean hasChanges;
 
     /** Parses a serialized {@code WatchResponse} and takes ownership of the array. */
     public WatchBatch(byte[] response) throws IOException {
@@ -26,7 +25,6 @@ public final class WatchBatch {
         UnknownFieldSet.Builder otherFields = UnknownFieldSet.newBuilder();
         for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
             if (WireFormat.getTagFieldNumber(tag) == WatchResponse.EVENTS_FIELD_NUMBER) {
-                hasChanges = true;
                 fields.skipField(tag);
             } else {
                 otherFields.mergeFieldFrom(tag, fields);
@@ -54,10 +52,6 @@ public final class WatchBatch {
         } catch (IOException e) {
             throw new IllegalArgumentException("malformed watch event: " + e.getMessage(), e);
         }
-    }
-
-    public boolean hasChanges() {
-        return hasChanges;
     }
 
     /** Returns the response without its events. */

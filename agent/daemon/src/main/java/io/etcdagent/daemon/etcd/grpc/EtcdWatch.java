@@ -128,7 +128,7 @@ final class EtcdWatch implements Watch, StreamObserver<WatchBatch> {
     private void notifyListener(WatchBatch batch) {
         if (batch.metadata().getCreated()) {
             listener.onStart();
-        } else if (batch.hasChanges()) {
+        } else {
             List<String> keys = new ArrayList<>();
             for (Optional<String> key = batch.nextKey(); key.isPresent(); key = batch.nextKey()) {
                 if (keys.size() == MAX_KEYS_PER_CALLBACK) {
@@ -137,7 +137,9 @@ final class EtcdWatch implements Watch, StreamObserver<WatchBatch> {
                 }
                 keys.add(key.get());
             }
-            listener.onChange(keys);
+            if (!keys.isEmpty()) {
+                listener.onChange(keys);
+            }
         }
     }
 
