@@ -49,6 +49,11 @@ public record EtcdCommand(
     private static final Pattern LITERAL =
             Pattern.compile("(?:[\\w./:,=@+%-]|\"[\\w./:,=@+%\\[\\]-]*\")+", Pattern.UNICODE_CHARACTER_CLASS);
 
+    /** Creates a command, and reads its program to tell whether that is a script. */
+    static EtcdCommand of(List<String> argv, String origin, Map<String, SourcedValue<String>> environment) {
+        return new EtcdCommand(argv, origin, environment, !argv.isEmpty() && isScript(Path.of(argv.get(0))));
+    }
+
     /** Parses {@code NAME=VALUE} assignments and skips everything else. */
     static Map<String, SourcedValue<String>> environment(List<String> assignments, String origin) {
         Map<String, SourcedValue<String>> variables = new LinkedHashMap<>();
@@ -106,17 +111,14 @@ public record EtcdCommand(
         }
         List<String> unquoted =
                 remaining.stream().map(argument -> argument.replace("\"", "")).toList();
-        EtcdCommand inner = new EtcdCommand(unquoted, origin, environment, isScript(Path.of(unquoted.get(0))));
+        EtcdCommand inner = of(unquoted, origin, environment);
         return inner.isEtcd() ? inner : this;
     }
 
     /** Replaces a wrapper with the deployment's host command, if it has one. A unit that runs etcd itself knows best. */
     EtcdCommand withHostCommand(Deployment deployment) {
         List<String> command = deployment.hostCommand();
-        return command.isEmpty() || isEtcd()
-                ? this
-                : new EtcdCommand(
-                        command, "in ETCD_AGENT_ETCD_COMMAND", environment, isScript(Path.of(command.get(0))));
+        return command.isEmpty() || isEtcd() ? this : of(command, "in ETCD_AGENT_ETCD_COMMAND", environment);
     }
 
     /** Returns whether the program is a script. A script named etcd may start the real binary with other arguments. */

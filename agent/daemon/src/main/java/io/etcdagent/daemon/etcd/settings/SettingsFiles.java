@@ -91,11 +91,7 @@ final class SettingsFiles {
                                 .contains(variable.getKey() + "="
                                         + variable.getValue().value()));
         List<String> argv = EtcdCommand.expand(service.command(), environment);
-        return new EtcdCommand(
-                argv,
-                "in ExecStart of " + service.unit(),
-                environment,
-                !argv.isEmpty() && EtcdCommand.isScript(Path.of(argv.get(0))));
+        return EtcdCommand.of(argv, "in ExecStart of " + service.unit(), environment);
     }
 
     private void noteOverridden(Map<String, SourcedValue<String>> environment, Set<String> names) {
