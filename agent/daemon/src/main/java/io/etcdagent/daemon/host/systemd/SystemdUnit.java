@@ -179,12 +179,8 @@ public final class SystemdUnit implements EtcdUnit {
     /** {@inheritDoc} Asks the journal, because systemd forgets a stopped unit that nothing refers to. */
     @Override
     public boolean wasStartedSinceBoot() throws UnitException {
-        try {
-            // In a container, the agent's sandbox has another boot ID than the journal, so --boot would find nothing.
-            return journalctl.hasEntrySince(unit, systemctl.showManager("UserspaceTimestamp"));
-        } catch (SystemdException e) {
-            throw new UnitException(e);
-        }
+        // In a container, the agent's sandbox has another boot ID than the journal, so --boot would find nothing.
+        return ask(() -> journalctl.hasEntrySince(unit, systemctl.showManager("UserspaceTimestamp")));
     }
 
     @Override
@@ -387,40 +383,37 @@ public final class SystemdUnit implements EtcdUnit {
 
     @Override
     public List<String> logTail(int maxLines) throws UnitException {
-        try {
-            return journalctl.tail(unit, maxLines);
-        } catch (SystemdException e) {
-            throw new UnitException(e);
-        }
+        return ask(() -> journalctl.tail(unit, maxLines));
     }
 
     @Override
     public List<String> invocationLog(String invocationId, int maxLines) throws UnitException {
-        try {
-            return journalctl.tailInvocation(invocationId, maxLines);
-        } catch (SystemdException e) {
-            throw new UnitException(e);
-        }
+        return ask(() -> journalctl.tailInvocation(invocationId, maxLines));
     }
 
     @Override
     public List<Journalctl.Entry> recentLog(String invocationId, Duration period, int maxEntries) throws UnitException {
-        try {
-            return journalctl.recentEntries(invocationId, period, maxEntries);
-        } catch (SystemdException e) {
-            throw new UnitException(e);
-        }
+        return ask(() -> journalctl.recentEntries(invocationId, period, maxEntries));
     }
 
     @Override
     public StartFailure startFailure(UnitState state) throws UnitException {
+        Map<String, List<String>> commands =
+                ask(() -> systemctl.showAll(unit, List.of("ExecStartPre", "ExecStartPost")));
+        return StartFailure.of(
+                state,
+                commands.getOrDefault("ExecStartPre", List.of()),
+                commands.getOrDefault("ExecStartPost", List.of()),
+                logTail(START_FAILURE_LINES));
+    }
+
+    private interface Query<T> {
+        T run() throws SystemdException;
+    }
+
+    private static <T> T ask(Query<T> query) throws UnitException {
         try {
-            Map<String, List<String>> commands = systemctl.showAll(unit, List.of("ExecStartPre", "ExecStartPost"));
-            return StartFailure.of(
-                    state,
-                    commands.getOrDefault("ExecStartPre", List.of()),
-                    commands.getOrDefault("ExecStartPost", List.of()),
-                    logTail(START_FAILURE_LINES));
+            return query.run();
         } catch (SystemdException e) {
             throw new UnitException(e);
         }
