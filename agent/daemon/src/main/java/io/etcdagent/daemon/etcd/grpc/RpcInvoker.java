@@ -57,7 +57,6 @@ final class RpcInvoker {
     /** How long to omit the placeholder token after etcd 3.4 has rejected it while authentication is disabled. */
     private static final Duration PLACEHOLDER_BACKOFF = Duration.ofMinutes(1);
 
-    private final URI endpoint;
     private final EtcdChannel channel;
 
     /** The channels of all members that have accepted a login. Shared by the invokers of one agent. */
@@ -83,7 +82,6 @@ final class RpcInvoker {
             Credentials credentials,
             boolean canSendPassword,
             Set<EtcdChannel> loginChannels) {
-        this.endpoint = endpoint;
         this.canSendPassword = canSendPassword;
         this.hasCertificate = credentials.certificate().isPresent() && "https".equals(endpoint.getScheme());
         this.loginChannels = loginChannels;
@@ -241,7 +239,7 @@ final class RpcInvoker {
         EtcdLogin user = login.orElseThrow();
         if (!canSendPassword) {
             throw EtcdException.permissionDenied(
-                    "cannot log in to etcd: the password is not sent without TLS (" + endpoint + ")",
+                    "cannot log in to etcd: the password is not sent without TLS (" + errors.endpoint() + ")",
                     "Advertise an https:// client URL on that member",
                     null);
         }
@@ -282,7 +280,7 @@ final class RpcInvoker {
      * Obtains a token. A status request to a learner may require a token, but learners reject the Authenticate RPC
      * (isRPCSupportedForLearner in api/v3rpc/util.go). In that case, the token is obtained from another member.
      */
-    private String authenticate(AuthenticateRequest request, Deadline deadline) throws EtcdException {
+    private String authenticate(AuthenticateRequest request, Deadline deadline) {
         StatusRuntimeException refusal;
         try {
             String newToken = authenticate(channel, request, deadline);
@@ -298,7 +296,7 @@ final class RpcInvoker {
         for (EtcdChannel voterChannel : List.copyOf(loginChannels)) {
             try {
                 return authenticate(voterChannel, request, deadline);
-            } catch (StatusRuntimeException | EtcdException e) {
+            } catch (StatusRuntimeException e) {
                 // Remove the member, so that the next login does not also time out if it is unreachable.
                 loginChannels.remove(voterChannel);
                 refusal.addSuppressed(e);
@@ -307,8 +305,7 @@ final class RpcInvoker {
         throw refusal;
     }
 
-    private static String authenticate(EtcdChannel member, AuthenticateRequest request, Deadline deadline)
-            throws EtcdException {
+    private static String authenticate(EtcdChannel member, AuthenticateRequest request, Deadline deadline) {
         return ClientCalls.blockingUnaryCall(
                         member.get(), AuthGrpc.getAuthenticateMethod(), callOptions(deadline), request)
                 .getToken();
