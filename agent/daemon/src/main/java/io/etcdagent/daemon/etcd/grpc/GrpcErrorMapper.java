@@ -158,12 +158,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
     /** Describes the innermost recognized cause. gRPC, Netty and the JDK each add a layer of wrapping. */
     private String describeTransportError(Status status) {
-        List<Throwable> causes = new ArrayList<>();
-        for (Throwable cause = status.getCause();
-                cause != null && causes.size() < MAX_CAUSES;
-                cause = cause.getCause()) {
-            causes.add(cause);
-        }
+        List<Throwable> causes = Stream.iterate(status.getCause(), Objects::nonNull, Throwable::getCause)
+                .limit(MAX_CAUSES)
+                .collect(Collectors.toCollection(ArrayList::new));
         String errorText = Stream.concat(
                         Stream.ofNullable(status.getDescription()),
                         causes.stream().map(Throwable::getMessage).filter(Objects::nonNull))
