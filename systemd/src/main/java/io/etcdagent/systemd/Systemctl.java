@@ -18,6 +18,7 @@ public final class Systemctl {
     public static final String HELPER_REPAIR_COMMAND =
             "/usr/libexec/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent-helper.socket etcd-agent";
 
+    private static final Duration QUERY_TIMEOUT = Duration.ofSeconds(10);
     private static final long MAX_JOB_POLL_MILLIS = 500;
     private static final long EXIT_POLL_MILLIS = 5;
     private static final Pattern NO_SYSTEMD = Pattern.compile("System has not been booted with systemd"
@@ -27,12 +28,11 @@ public final class Systemctl {
     private final PrivilegedHelper helper;
     private final Duration timeout;
 
-    /** Creates an instance whose timeout applies to each query. */
-    public Systemctl(Duration timeout) {
-        this("systemctl", timeout);
+    public Systemctl() {
+        this("systemctl", QUERY_TIMEOUT);
     }
 
-    /** Creates an instance that runs {@code program} for its queries, for tests. */
+    /** Creates an instance that runs {@code program} for its queries, each with the timeout, for tests. */
     public Systemctl(String program, Duration timeout) {
         this(program, PrivilegedHelper.INSTALLED, timeout);
     }

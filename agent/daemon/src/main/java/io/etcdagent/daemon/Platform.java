@@ -69,11 +69,9 @@ public class Platform {
     private static final Path PROC = Path.of("/proc");
     private static final Path POD_LOGS = Path.of("/var/log/pods");
     private static final Path ADAPTED_DROP_IN = Path.of("/etc/systemd/system/etcd-agent.service.d/10-etcd.conf");
-    private static final Duration SYSTEMCTL_TIMEOUT = Duration.ofSeconds(10);
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
-    private final DefinitionCache definitions =
-            new DefinitionCache(new Systemctl(SYSTEMCTL_TIMEOUT)::definition, Path.of("/"));
+    private final DefinitionCache definitions = new DefinitionCache(new Systemctl()::definition, Path.of("/"));
 
     private final CachedWalReader walReader = new CachedWalReader(LockTable.system(), () -> time().nanos());
 
@@ -180,8 +178,7 @@ public class Platform {
         List<ConfigProblem> problems = new ArrayList<>();
         try {
             if (config.deployment().unit().isPresent()) {
-                new Systemctl(SYSTEMCTL_TIMEOUT)
-                        .checkPermission(config.deployment().unit().get());
+                new Systemctl().checkPermission(config.deployment().unit().get());
             }
         } catch (SystemdException e) {
             problems.add(ConfigProblem.blocking(

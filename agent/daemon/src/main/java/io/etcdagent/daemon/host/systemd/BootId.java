@@ -5,7 +5,6 @@ import io.etcdagent.systemd.SystemdException;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -18,7 +17,6 @@ public final class BootId implements BootIdSource {
     private static final Logger log = LoggerFactory.getLogger(BootId.class);
 
     private static final Path FILE = Path.of("/proc/sys/kernel/random/boot_id");
-    private static final Duration TIMEOUT = Duration.ofSeconds(10);
 
     private final String suffix;
 
@@ -30,7 +28,7 @@ public final class BootId implements BootIdSource {
     public static BootId read() {
         try {
             // Neither a daemon-reexec nor a change of the clock affects it.
-            return new BootId(SEPARATOR + new Systemctl(TIMEOUT).showManager("UserspaceTimestampMonotonic"));
+            return new BootId(SEPARATOR + new Systemctl().showManager("UserspaceTimestampMonotonic"));
         } catch (SystemdException e) {
             log.info("Only the boot of a kernel will be recognized: {}", e.getMessage());
             return new BootId("");

@@ -25,8 +25,6 @@ public final class SystemdHooks implements Hooks {
 
     private static final String UNIT_PREFIX = "etcd-agent-backup@";
 
-    private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
-
     /** How long to wait for a hook's unit to stop. Must exceed the unit's TimeoutStopSec. */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(40);
 
@@ -46,7 +44,7 @@ public final class SystemdHooks implements Hooks {
     private final Path controlGroups;
 
     public SystemdHooks() {
-        this(new HookDirectory(DIRECTORY, Set.of(0)), new Systemctl(COMMAND_TIMEOUT), ServiceProperties.CONTROL_GROUPS);
+        this(new HookDirectory(DIRECTORY, Set.of(0)), new Systemctl(), ServiceProperties.CONTROL_GROUPS);
     }
 
     SystemdHooks(HookDirectory hookDirectory, Systemctl systemctl, Path controlGroups) {

@@ -35,7 +35,7 @@ import org.slf4j.LoggerFactory;
 public final class SystemdUnit implements EtcdUnit {
 
     private static final Logger log = LoggerFactory.getLogger(SystemdUnit.class);
-    private static final Duration COMMAND_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration JOURNAL_TIMEOUT = Duration.ofSeconds(10);
 
     /** How much of the journal covers systemd's messages about one failed start, and etcd's shutdown. */
     private static final int START_FAILURE_LINES = 150;
@@ -97,12 +97,7 @@ public final class SystemdUnit implements EtcdUnit {
      * @param timer the rescue timer for that service
      */
     public SystemdUnit(UnitName unit, UnitName timer) {
-        this(
-                unit,
-                timer,
-                new Systemctl(COMMAND_TIMEOUT),
-                new Journalctl(COMMAND_TIMEOUT),
-                ServiceProperties.CONTROL_GROUPS);
+        this(unit, timer, new Systemctl(), new Journalctl(JOURNAL_TIMEOUT), ServiceProperties.CONTROL_GROUPS);
     }
 
     SystemdUnit(UnitName unit, UnitName timer, Systemctl systemctl, Journalctl journalctl, Path controlGroups) {
