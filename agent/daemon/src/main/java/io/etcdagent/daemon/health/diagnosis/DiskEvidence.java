@@ -16,6 +16,7 @@ import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.health.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.datadir.wal.WalCorruption;
@@ -37,7 +38,7 @@ import java.util.regex.Pattern;
  * @param walDirectory the WAL directory, which may be on another disk ({@code --wal-dir})
  * @param segments the number of WAL segments
  * @param snapshotIndex the index in the file name of the latest snapshot; empty if there is no snapshot
- * @param freeBytes the bytes available to etcd's user; empty if unknown
+ * @param space the space on the file system of the data directory
  * @param wal a summary of the WAL; empty while etcd is running or if the WAL is unreadable
  * @param walError the reason why the WAL could not be read
  * @param databaseIndex the database's consistent index; empty unless etcd is down and has a snapshot
@@ -54,7 +55,7 @@ record DiskEvidence(
         int segments,
         boolean databaseExists,
         OptionalLong snapshotIndex,
-        OptionalLong freeBytes,
+        DiskSpace space,
         Optional<WalSummary> wal,
         Optional<String> walError,
         OptionalLong databaseIndex,
@@ -206,11 +207,11 @@ record DiskEvidence(
     static ConditionResult diskFull(Evidence evidence) {
         return evaluate(
                 evidence,
-                disk -> disk.freeBytes.isEmpty()
+                disk -> disk.space.failure().isPresent()
                         ? ConditionResult.unknown("Cannot determine the free space at " + disk.directory + ".")
                         : ConditionResult.of(
-                                disk.freeBytes.getAsLong() < SEGMENT_BYTES,
-                                disk.directory + " has " + disk.freeBytes.getAsLong() / 1_000_000
+                                disk.space.free() < SEGMENT_BYTES,
+                                disk.directory + " has " + disk.space.free() / 1_000_000
                                         + " MB free; a new WAL segment needs 64 MB."));
     }
 

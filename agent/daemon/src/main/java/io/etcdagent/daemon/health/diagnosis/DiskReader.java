@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.MemberFiles;
@@ -111,7 +112,7 @@ public final class DiskReader {
                 (int) segments.stream().filter(name -> name.endsWith(".wal")).count(),
                 snapshots.contains(String.valueOf(databaseFile.getFileName())),
                 snapshotIndex,
-                freeBytes(directory),
+                DiskSpace.of(directory),
                 wal,
                 walError.map(reason -> "Cannot read the WAL: " + reason),
                 etcdDown && snapshotIndex.isPresent() ? readDatabaseIndex(databaseFile) : OptionalLong.empty(),
@@ -226,14 +227,6 @@ public final class DiskReader {
                     .toList();
         } catch (NoSuchFileException | NotDirectoryException e) {
             return List.of();
-        }
-    }
-
-    private static OptionalLong freeBytes(Path directory) {
-        try {
-            return OptionalLong.of(Files.getFileStore(directory).getUsableSpace());
-        } catch (IOException e) {
-            return OptionalLong.empty();
         }
     }
 }

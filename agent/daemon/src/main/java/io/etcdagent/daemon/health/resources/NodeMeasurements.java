@@ -41,7 +41,7 @@ public record NodeMeasurements(
      */
     public record DiskSpace(Path directory, long total, long free, Optional<String> failure) {
 
-        static DiskSpace of(Path directory) {
+        public static DiskSpace of(Path directory) {
             try {
                 FileStore store = Files.getFileStore(directory);
                 return new DiskSpace(directory, store.getTotalSpace(), store.getUsableSpace(), Optional.empty());

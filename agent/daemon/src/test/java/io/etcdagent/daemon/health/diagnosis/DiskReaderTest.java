@@ -93,7 +93,7 @@ final class DiskReaderTest {
     void read_distinguishesMissingFromEmptyDirectory() {
         assertEquals(DirectoryState.MISSING, read(directory.resolve("none")).state());
         assertEquals(DirectoryState.EMPTY, read(directory).state());
-        assertTrue(read(directory).freeBytes().isPresent());
+        assertTrue(read(directory).space().failure().isEmpty());
     }
 
     @Test

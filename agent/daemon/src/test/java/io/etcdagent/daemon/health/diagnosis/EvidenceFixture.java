@@ -21,6 +21,7 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
@@ -135,7 +136,7 @@ public final class EvidenceFixture {
                 segments,
                 segments > 0,
                 snapshot,
-                OptionalLong.of(free),
+                new DiskSpace(directory, free, free, Optional.empty()),
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.empty(),
@@ -188,7 +189,7 @@ public final class EvidenceFixture {
                 1,
                 true,
                 OptionalLong.empty(),
-                OptionalLong.of(AMPLE_FREE_BYTES),
+                new DiskSpace(DATA, AMPLE_FREE_BYTES, AMPLE_FREE_BYTES, Optional.empty()),
                 Optional.of(wal),
                 Optional.empty(),
                 OptionalLong.empty(),
@@ -228,7 +229,7 @@ public final class EvidenceFixture {
                 data.isAbsent() ? 0 : 1,
                 true,
                 OptionalLong.empty(),
-                OptionalLong.of(AMPLE_FREE_BYTES),
+                new DiskSpace(DATA, AMPLE_FREE_BYTES, AMPLE_FREE_BYTES, Optional.empty()),
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.empty(),

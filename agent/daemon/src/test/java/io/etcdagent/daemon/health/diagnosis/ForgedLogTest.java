@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
@@ -139,7 +140,7 @@ final class ForgedLogTest {
                 1,
                 true,
                 OptionalLong.of(100),
-                OptionalLong.empty(),
+                new DiskSpace(EvidenceFixture.DATA, 0, 0, Optional.of("not measured")),
                 Optional.empty(),
                 Optional.empty(),
                 OptionalLong.of(50),
