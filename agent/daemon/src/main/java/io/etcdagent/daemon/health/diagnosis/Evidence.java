@@ -1,14 +1,17 @@
 package io.etcdagent.daemon.health.diagnosis;
 
 import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
+import io.etcdagent.daemon.cluster.view.ClusterSentences;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
+import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.HostIdentity;
 import io.etcdagent.daemon.cluster.view.LastOperation;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.cluster.view.Quorum;
+import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -422,6 +425,29 @@ record Evidence(
             case ALIVE -> state + " (etcd is running)";
             case UNKNOWN -> state + " (etcd may be running)";
         };
+    }
+
+    ConditionResult twoClusters() {
+        return ConditionResult.metIfPresent(ClusterSentences.describeOtherClusters(cluster())
+                .filter(text -> cluster().isSplit()));
+    }
+
+    ConditionResult lostWrites() {
+        return ConditionResult.metIfPresent(cluster().dataLoss().cluster());
+    }
+
+    /** Met if the handshake fails for a reason that the agent's own settings cannot explain. */
+    ConditionResult serverTlsFault() {
+        return ConditionResult.metIfPresent(connectionFailure()
+                .filter(finding -> finding.symptom() == Symptom.CA_NOT_RELOADED
+                        || finding.symptom() == Symptom.CERTIFICATE_UNUSABLE)
+                .map(finding -> finding.describeWithSource(cluster())));
+    }
+
+    Optional<Finding> connectionFailure() {
+        return cluster().findings().stream()
+                .filter(finding -> finding.is(Symptom.Category.CONNECTION))
+                .findFirst();
     }
 
     static Condition alarmActive(Alarm.Type kind) {

@@ -28,6 +28,7 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
+import io.etcdagent.daemon.health.advice.FindingSteps;
 import io.etcdagent.daemon.health.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.health.resources.Thresholds;
 import io.etcdagent.daemon.host.systemd.LogLine;
@@ -162,7 +163,7 @@ final class FailureCatalog {
             failure(DiagnosisId.STOPPED, BLOCKING)
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::unitStopped, not(Evidence::stoppedForMaintenance))
-                    .unless(ClusterEvidence::lostWrites, Evidence::unitSetupFailed, Evidence::restartInProgress)
+                    .unless(Evidence::lostWrites, Evidence::unitSetupFailed, Evidence::restartInProgress)
                     .describe(FailureCatalog::describeStop)
                     .build("Do not replace the member only because it is stopped."),
             failure(DiagnosisId.CHANGED_SINCE_EXIT, BLOCKING)
@@ -216,7 +217,7 @@ final class FailureCatalog {
                     .provenBy(DiskEvidence::rolledBack)
                     // After a cluster-wide loss no member can be replaced, and stopping all of them would lose the
                     // quorum.
-                    .unless(ClusterEvidence::lostWrites)
+                    .unless(Evidence::lostWrites)
                     .describe("The data of {member} was rolled back and is missing acknowledged writes.")
                     .explain(
                             "The usual causes are a restored disk snapshot or backup, or a WAL that was truncated or not synced.")
@@ -455,12 +456,12 @@ final class FailureCatalog {
                     .nextStep(Step.here("To check the peers", Show.CAUSE).on(Place.OTHER_HOSTS))
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing."),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
-                    .provenBy(ClusterEvidence::twoClusters)
+                    .provenBy(Evidence::twoClusters)
                     .unless(DiskEvidence::dataFromOtherCluster)
                     .describe("Two clusters are accepting writes, and their data is diverging.")
                     .build("Do not restart any member while both clusters are running.", OPERATOR_DECISION),
             failure(DiagnosisId.LOST_WRITES, BLOCKING)
-                    .provenBy(ClusterEvidence::lostWrites)
+                    .provenBy(Evidence::lostWrites)
                     .describe("The cluster has lost acknowledged writes.")
                     .build(
                             "Do not wipe a member that is down: it may have the last copy of those writes.",
@@ -527,12 +528,12 @@ final class FailureCatalog {
                     .build("Do not use --force-new-cluster, wipe a member, or start one that has no data."),
             failure(DiagnosisId.QUORUM_UNKNOWN, BLOCKING)
                     .provenBy(Evidence::quorumUnknown)
-                    .unless(ClusterEvidence::serverTlsFault, Evidence::tlsFilesUnusable)
+                    .unless(Evidence::serverTlsFault, Evidence::tlsFilesUnusable)
                     .describe(Quorum.UNKNOWN.describe())
                     .nextStep(
                             "Set ETCD_AGENT_ENDPOINT, ETCD_AGENT_CERT and ETCD_AGENT_KEY, or ETCD_AGENT_ETCD_USER and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and restart etcd-agent. To see what it uses",
                             ControlAgent.CHECK_CONFIG)
-                    .nextStep(ClusterEvidence::tlsRemedy)
+                    .nextStep(FailureCatalog::tlsRemedy)
                     .build("Do not replace or rebuild anything until the agent can query the members."),
             failure(DiagnosisId.CORRUPT, BLOCKING)
                     .logPatterns("etcdserver: corrupt cluster")
@@ -552,7 +553,7 @@ final class FailureCatalog {
                     .logPatterns("alarm NOSPACE raised", "alarm raised.*NOSPACE")
                     .definedBy(alarmActive(Alarm.Type.NOSPACE))
                     // The alarm cannot be cleared until one of two clusters has been discarded.
-                    .unless(Evidence::noServingVoter, ClusterEvidence::twoClusters)
+                    .unless(Evidence::noServingVoter, Evidence::twoClusters)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
                     .build("Do not raise the quota until you know what is using the space."),
 
@@ -856,6 +857,16 @@ final class FailureCatalog {
             steps.add(Step.here("Give this host its own name and addresses in etcd's settings", Control.SETTINGS));
         }
         return steps;
+    }
+
+    /** Returns the remedy for a failed connection as optional steps: the agent's settings are the likelier cause. */
+    private static List<Step> tlsRemedy(Evidence evidence) {
+        return evidence.connectionFailure().stream()
+                .flatMap(finding -> FindingSteps.of(
+                        finding, evidence.cluster(), evidence.node().spelling().supervisor(), evidence.localConfig())
+                        .stream())
+                .map(Step::optional)
+                .toList();
     }
 
     private static List<Step> deleteImplausibleClaim(Evidence evidence) {
