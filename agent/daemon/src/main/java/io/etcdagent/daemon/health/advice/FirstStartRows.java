@@ -92,7 +92,7 @@ final class FirstStartRows extends Rows {
     private Step bootstrapAgain() {
         LocalMember config = state.host().config().orElseThrow();
         Path member = config.settings().dataDirectory().value().resolve("member");
-        long examined = gates.observedAt().getEpochSecond() + 1;
+        long examined = gates.observation().observedAt().getEpochSecond() + 1;
         String suffix = ".unused-" + examined;
         List<Action> actions = new ArrayList<>();
         actions.add(KubeadmSpelling.requireHost(state.host().node().host()));

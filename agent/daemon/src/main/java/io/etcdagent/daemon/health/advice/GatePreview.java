@@ -8,7 +8,6 @@ import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.host.spelling.Spelling;
-import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.GateInput;
 import io.etcdagent.daemon.operation.gates.PeerConnectivityGate;
@@ -33,7 +32,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import java.nio.file.Path;
-import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -84,14 +82,9 @@ public final class GatePreview {
         this.spelling = state.host().node().spelling();
     }
 
-    /** Returns the state of the unit on which the gates are judged, or empty if it is unreadable. */
-    public Optional<UnitState> unit() {
-        return observation.unit();
-    }
-
-    /** Returns the time of the health check, after which etcd's data was examined. */
-    public Instant observedAt() {
-        return observation.observedAt();
+    /** Returns the health check on which the gates are judged. etcd's data was examined after it. */
+    HealthObservation observation() {
+        return observation;
     }
 
     /** Judges a start by any means, including systemctl. */

@@ -95,7 +95,7 @@ final class HostRows extends Rows {
 
     /** Returns whether etcd runs despite a fault in its files or settings, which may also keep the agent out. */
     boolean runsWithFault() {
-        return gates.unit().filter(UnitState::isActive).isPresent() && hasRemedy(Urgency.BEFORE_RETRY);
+        return gates.observation().unitMatches(UnitState::isActive) && hasRemedy(Urgency.BEFORE_RETRY);
     }
 
     boolean hasRemedyForUnknownQuorum() {

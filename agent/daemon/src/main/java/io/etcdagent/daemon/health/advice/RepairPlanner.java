@@ -140,7 +140,7 @@ public final class RepairPlanner {
     public static Plan plan(Assessment state, GatePreview gates) {
         Plan plan = choosePlan(state, gates);
         return state.host().node().spelling().supervisor() == Supervisor.KUBELET
-                ? KubeadmPlanner.adapt(plan, state, gates.unit())
+                ? KubeadmPlanner.adapt(plan, state, gates.observation().unit())
                 : plan;
     }
 
