@@ -114,10 +114,7 @@ final class HostRows extends Rows {
 
     /** Returns whether etcd is down but could serve with its data. Otherwise even a safe start is not advised. */
     boolean couldServe() {
-        return (state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP)
-                && !state.needsNewData()
-                && state.data() != Data.SUSPECT
-                && !hasAlarm(Alarm.Type.CORRUPT);
+        return isDown() && !state.needsNewData() && state.data() != Data.SUSPECT && !hasAlarm(Alarm.Type.CORRUPT);
     }
 
     Plan start() {

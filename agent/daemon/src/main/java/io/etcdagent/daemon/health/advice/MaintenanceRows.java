@@ -20,10 +20,6 @@ final class MaintenanceRows extends Rows {
         super(state, gates);
     }
 
-    Optional<Disruption> otherRecord() {
-        return state.disruption().filter(record -> !state.isOwn(record));
-    }
-
     Plan awaitOtherHost() {
         Disruption record = otherRecord().orElseThrow();
         Optional<Member> member =

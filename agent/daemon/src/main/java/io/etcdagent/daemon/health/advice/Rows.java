@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.assessment.Assessment.Membership;
 import io.etcdagent.daemon.cluster.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Remedy.Urgency;
 import io.etcdagent.daemon.cluster.assessment.UniqueWrites.Level;
+import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -49,6 +50,14 @@ abstract class Rows {
 
     boolean isServing() {
         return state.process() == ProcessState.SERVING;
+    }
+
+    boolean isDown() {
+        return state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP;
+    }
+
+    Optional<Disruption> otherRecord() {
+        return state.disruption().filter(record -> !state.isOwn(record));
     }
 
     /** Advises waiting for the operation, or diagnosing the voters that are down, for which it may be waiting. */

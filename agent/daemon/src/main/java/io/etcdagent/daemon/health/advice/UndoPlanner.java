@@ -35,16 +35,13 @@ import java.util.stream.Stream;
  * Puts the undoing of a change on this host ahead of a plan. A change is only a suspect, so it gives way to whatever is
  * proven and cannot be its effect, and it hides neither a start nor a last resort. Performs no I/O.
  */
-final class UndoPlanner {
+final class UndoPlanner extends Rows {
 
-    private final Assessment state;
-    private final GatePreview gates;
     private final Finding change;
     private final ClusterView cluster;
 
     private UndoPlanner(Assessment state, GatePreview gates, Finding change) {
-        this.state = state;
-        this.gates = gates;
+        super(state, gates);
         this.change = change;
         this.cluster = state.cluster();
     }
@@ -254,7 +251,7 @@ final class UndoPlanner {
             // The kubelet applies a manifest at once, so undoing the change is a restart.
             Step restore = partial
                     ? Step.manual(purpose + " in " + pod.manifest())
-                    : Steps.restoreManifest(pod, state.host().node().host(), state.process() == ProcessState.SERVING);
+                    : Steps.restoreManifest(pod, state.host().node().host(), isServing());
             return Plan.manualFix(
                     isDown() || gates.stop().isEmpty() || canRestartWithoutGates()
                             ? restore
@@ -289,22 +286,16 @@ final class UndoPlanner {
                         : Step.here(when + " see what still stands in the way of a restart", Show.RESTART_DRY_RUN));
     }
 
-    private boolean isDown() {
-        return state.process() == ProcessState.DOWN || state.process() == ProcessState.CRASH_LOOP;
-    }
-
     /**
      * Returns whether the restart may bypass the gates: the change has provably broken this member, and the quorum is
      * not known to depend on it. Members with the same change would otherwise wait for each other's gates.
      */
     private boolean canRestartWithoutGates() {
-        boolean broken = state.process() != ProcessState.SERVING
+        boolean broken = !isServing()
                 || cluster.findings().stream()
                         .anyMatch(finding -> finding.symptom().isOwnAddress() && !finding.isReported());
         boolean needed = cluster.quorum() == Quorum.SERVING
                 && RemainingQuorum.of(cluster).without(change.member()).answer() == Answer.NO;
-        return broken
-                && !needed
-                && state.disruption().filter(record -> !state.isOwn(record)).isEmpty();
+        return broken && !needed && otherRecord().isEmpty();
     }
 }
