@@ -15,9 +15,7 @@ import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Collectors;
 
 /** Plans for the cluster's data: alarms, lost writes, and a quorum that depends on data that differs. */
 final class DataRows extends Rows {
@@ -110,26 +108,27 @@ final class DataRows extends Rows {
 
     /** Returns whether some serving voters are intact, but the quorum needs a diverged one, so none can be replaced. */
     boolean dependsOnDivergedVoter() {
-        List<Member> serving = target.servingVoters();
-        long intact =
-                serving.stream().filter(voter -> !target.isDiverged(voter)).count();
-        return intact > 0 && intact < serving.size() && intact < quorumSize();
+        int intact = intactVoters().size();
+        return intact > 0 && intact < target.servingVoters().size() && intact < quorumSize();
+    }
+
+    private List<Member> intactVoters() {
+        return target.servingVoters().stream()
+                .filter(voter -> !target.isDiverged(voter))
+                .toList();
     }
 
     Plan keepIntactData() {
-        Map<Boolean, List<Member>> byDivergence =
-                target.servingVoters().stream().collect(Collectors.partitioningBy(target::isDiverged));
+        List<Member> diverged =
+                target.servingVoters().stream().filter(target::isDiverged).toList();
         return Plan.manualFix(
                 Step.manual(
                         "The quorum depends on a member whose data differs. Bring back the missing voters with their data"),
                 Step.here("If that data is lost, a rebuild needs an outage. To begin it", Control.STOP)
-                        .on(hosts(byDivergence.getOrDefault(true, List.of())))
+                        .on(hosts(diverged))
                         .onlyIf(Condition.QUORUM_LOST),
                 Steps.previewRebuild(
-                                Place.named(byDivergence
-                                        .getOrDefault(false, List.of())
-                                        .get(0)
-                                        .hostName()),
+                                Place.named(intactVoters().get(0).hostName()),
                                 "Then, to preview the rebuild",
                                 Optional.empty())
                         .onlyIf(Condition.QUORUM_LOST));
