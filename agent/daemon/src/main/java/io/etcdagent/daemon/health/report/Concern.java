@@ -23,14 +23,10 @@ public record Concern(DiagnosisId id, Rank rank, Reason reason, Optional<Finding
 
     /** Creates a concern, which is a warning if it does no harm. */
     public static Concern of(DiagnosisId id, Rank.Harm harm, String message) {
-        Reason reason = Reason.of(id, message);
+        Concern concern = new Concern(id, Rank.of(id, harm), Reason.of(id, message), Optional.empty());
         return harm == Rank.Harm.NONE
-                ? new Concern(
-                        id,
-                        Rank.of(id, harm),
-                        reason.withImpact(Impact.WARNING).withRank(Warnings.urgency(id)),
-                        Optional.empty())
-                : new Concern(id, Rank.of(id, harm), reason, Optional.empty()).asProblem(Rank.of(id, harm));
+                ? concern.with(concern.reason().withImpact(Impact.WARNING).withRank(Warnings.urgency(id)))
+                : concern.asProblem(concern.rank());
     }
 
     static Concern of(Finding finding, ClusterView view) {
