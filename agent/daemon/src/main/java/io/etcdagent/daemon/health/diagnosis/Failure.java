@@ -46,11 +46,6 @@ record Failure(
         String warning,
         RecoveryAdvice recovery) {
 
-    Failure {
-        logPatterns = List.copyOf(logPatterns);
-        advice = List.copyOf(advice);
-    }
-
     /** The impact of a failure, most severe first.  */
     enum Severity {
         /** etcd cannot or must not run. */
@@ -187,13 +182,13 @@ record Failure(
                     id,
                     severity,
                     recovery == RecoveryAdvice.RECOMMENDED ? Kind.DATA : kind,
-                    logPatterns,
+                    List.copyOf(logPatterns),
                     preconditions,
                     proof,
                     exclusions,
                     description,
                     explanation,
-                    advice,
+                    List.copyOf(advice),
                     retry,
                     warning,
                     recovery);
