@@ -135,11 +135,8 @@ final class ExitEvidence {
     }
 
     static ConditionResult cannotCreateDataDirectory(Evidence evidence) {
-        Optional<LogLine> line = exitLine(evidence);
-        return line.isPresent()
-                        && CANNOT_CREATE_DATA_DIRECTORY
-                                .matcher(line.get().message())
-                                .find()
+        String message = exitLine(evidence).map(LogLine::message).orElse("");
+        return CANNOT_CREATE_DATA_DIRECTORY.matcher(message).find()
                 ? DiskEvidence.directoryMissing(evidence)
                 : ConditionResult.unmet("etcd did not fail to create its data directory.");
     }
