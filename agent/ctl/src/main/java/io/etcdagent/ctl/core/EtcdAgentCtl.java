@@ -423,20 +423,16 @@ public final class EtcdAgentCtl {
         }
     }
 
-    /** Calls {@link #flush} at a limited rate. Intended to be called after each line of a long listing. */
-    public void flushIfDue() throws CommandException {
-        if (System.nanoTime() - lastFlushNanos > FLUSH_INTERVAL_NANOS) {
-            flush();
-        }
-    }
-
     /**
-     * Flushes standard output.
+     * Flushes standard output at a limited rate. Intended to be called after each line of a long listing.
      *
      * @throws CommandException if writing fails, for example because {@code head} has closed the pipe. {@code Main}
      *     decides whether that is an error
      */
-    private void flush() throws CommandException {
+    public void flushIfDue() throws CommandException {
+        if (System.nanoTime() - lastFlushNanos <= FLUSH_INTERVAL_NANOS) {
+            return;
+        }
         lastFlushNanos = System.nanoTime();
         if (terminal.out().checkError()) {
             throw new CommandException(ExitCode.OK, Notice.of("Standard output is closed."));
