@@ -15,6 +15,12 @@ import java.util.stream.Collectors;
 /** An agent that the command line selects. Thread-safe. */
 public final class AgentHost {
 
+    /** A request to one host. */
+    @FunctionalInterface
+    public interface Request<T> {
+        T send(AgentHost host) throws AgentException;
+    }
+
     private final Optional<String> address;
     private final String name;
     private final AgentClient client;

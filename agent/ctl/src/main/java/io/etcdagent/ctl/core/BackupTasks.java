@@ -20,7 +20,7 @@ public final class BackupTasks {
     public static BackupTask run(EtcdAgentCtl ctl, AgentHost host, BackupRequest request)
             throws AgentException, CommandException, InterruptedException {
         BackupTask started =
-                ctl.request(host, agent -> agent.startBackup(request)).task();
+                ctl.request(host, target -> target.client().startBackup(request)).task();
         BackupTask task = started;
         try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
             while (started != null && task != null && task.id().equals(started.id())) {

@@ -268,24 +268,19 @@ public final class EtcdAgentCtl {
                         !List.of("root", System.getProperty("user.name")).contains(owner.getName()));
     }
 
-    @FunctionalInterface
-    public interface AgentCall<T> {
-        T call(AgentClient agent) throws AgentException;
-    }
-
     /**
      * Sends a mutating request.
      *
      * @throws CommandException if the request conflicts with another operation or with the current state
      */
-    public <T> T request(AgentCall<T> request) throws AgentException, CommandException {
+    public <T> T request(AgentHost.Request<T> request) throws AgentException, CommandException {
         return request(host(), request);
     }
 
     /** Sends a mutating request to one host of a list. */
-    public <T> T request(AgentHost host, AgentCall<T> request) throws AgentException, CommandException {
+    public <T> T request(AgentHost host, AgentHost.Request<T> request) throws AgentException, CommandException {
         try {
-            return request.call(host.client());
+            return request.send(host);
         } catch (AgentException e) {
             throw translate(e, host);
         }

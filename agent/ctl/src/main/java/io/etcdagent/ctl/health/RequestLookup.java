@@ -143,7 +143,7 @@ record RequestLookup(EtcdAgentCtl ctl, Map<AgentHost, Timeline.Source> sources) 
     }
 
     /** Returns the answers of the hosts that have what is asked for. */
-    private <T> Map<AgentHost, T> ask(Survey.Query<T> query) throws CommandException, InterruptedException {
+    private <T> Map<AgentHost, T> ask(AgentHost.Request<T> query) throws CommandException, InterruptedException {
         Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
         Map<AgentHost, T> answers = Survey.askAll(List.copyOf(sources.keySet()), query, failures);
         for (Map.Entry<AgentHost, AgentException> failure : failures.entrySet()) {

@@ -63,7 +63,7 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
         return ask(target -> target.client().operations().operations());
     }
 
-    private <T> T ask(Survey.Query<T> query) throws CommandException {
+    private <T> T ask(AgentHost.Request<T> query) throws CommandException {
         try {
             return query.send(host);
         } catch (AgentException e) {

@@ -25,12 +25,6 @@ import java.util.stream.Collectors;
 /** The health reports of several agents, and the failures of those that sent none. Both are in the order of the list. */
 public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentException> failures) {
 
-    /** A request to one host. */
-    @FunctionalInterface
-    public interface Query<T> {
-        T send(AgentHost host) throws AgentException;
-    }
-
     public static Survey of(List<AgentHost> hosts) throws InterruptedException {
         Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
         return new Survey(askAll(hosts, AgentHost::checkHealth, failures), failures);
@@ -42,7 +36,7 @@ public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentE
      * @param failures receives the hosts that are missing from the result
      */
     public static <T> Map<AgentHost, T> askAll(
-            List<AgentHost> hosts, Query<T> query, Map<AgentHost, AgentException> failures)
+            List<AgentHost> hosts, AgentHost.Request<T> query, Map<AgentHost, AgentException> failures)
             throws InterruptedException {
         Map<AgentHost, FutureTask<T>> requests = new LinkedHashMap<>();
         for (AgentHost host : hosts) {

@@ -63,7 +63,8 @@ public final class AcceptRollbackCommand implements ClusterCommand {
 
     private ExitCode accept(EtcdAgentCtl ctl, @Nullable List<String> members) throws AgentException, CommandException {
         AcceptRollbackRequest request = new AcceptRollbackRequest(reason.text(), members);
-        return ctl.print(ctl.request(agent -> agent.acceptRollback(request)), result -> format(result, ctl.steps()));
+        AcceptedRollback accepted = ctl.request(host -> host.client().acceptRollback(request));
+        return ctl.print(accepted, result -> format(result, ctl.steps()));
     }
 
     private static List<String> format(AcceptedRollback result, RemoteSteps steps) {

@@ -108,7 +108,7 @@ public final class LockCommands {
                 throw new CommandException(
                         ExitCode.FAILED, Notice.of("The operation ID does not match. Nothing was changed."));
             }
-            return ctl.print(ctl.request(agent -> agent.unlock(request)), lock -> {
+            return ctl.print(ctl.request(host -> host.client().unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();
                 lines.add(Color.GREEN.apply("Removed the disruption record."));
                 lines.addAll(format(lock, ctl.steps()));

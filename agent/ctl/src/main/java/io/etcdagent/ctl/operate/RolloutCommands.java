@@ -385,7 +385,7 @@ public final class RolloutCommands {
     private static RolloutView submit(EtcdAgentCtl ctl, RolloutRequest request)
             throws AgentException, CommandException {
         return ctl.request(
-                agent -> agent.startRollout(request, UUID.randomUUID().toString()));
+                host -> host.client().startRollout(request, UUID.randomUUID().toString()));
     }
 
     /**
