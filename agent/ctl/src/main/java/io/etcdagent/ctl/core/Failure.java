@@ -94,7 +94,7 @@ public record Failure(
     }
 
     /** Returns the lines for standard error. A refusal is an answer, and so does not name the program as an error does. */
-    List<String> format() {
+    public List<String> format() {
         return exitCode == ExitCode.REFUSED && (response == null || !gates.isEmpty())
                 ? NoticeLayout.format(notice, Color.YELLOW, gates)
                 : NoticeLayout.format(

@@ -4,6 +4,7 @@ import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
+import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.RequestOptions;
@@ -52,11 +53,7 @@ public final class AcceptRollbackCommand implements ClusterCommand {
             if (members.isEmpty() || loss.members() != null || !ctl.terminal().interactive()) {
                 throw e;
             }
-            NoticeLayout.format(
-                            ctl.steps().apply(EtcdAgentCtl.toNotice(e.problem())),
-                            Color.YELLOW,
-                            ctl.steps().applyToGates(e.gates()))
-                    .forEach(ctl.terminal()::printError);
+            Failure.of(e, ctl.steps()).format().forEach(ctl.terminal()::printError);
             return ctl.confirmLoss(members) ? accept(ctl, members) : ctl.reportNotConfirmed();
         }
     }
