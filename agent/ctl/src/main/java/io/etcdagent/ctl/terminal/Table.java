@@ -33,21 +33,17 @@ public final class Table {
 
     /** Returns rows whose last column is broken on a terminal. */
     public List<String> wrappableLines() {
-        List<Integer> widths = new ArrayList<>();
+        int columns = rows.stream().mapToInt(List::size).max().orElse(0);
+        int[] widths = new int[columns];
         for (List<String> row : rows) {
             for (int column = 0; column < row.size(); column++) {
-                int width = Color.width(row.get(column));
-                if (column == widths.size()) {
-                    widths.add(width);
-                } else {
-                    widths.set(column, Math.max(widths.get(column), width));
-                }
+                widths[column] = Math.max(widths[column], Color.width(row.get(column)));
             }
         }
         return rows.stream().map(row -> formatRow(row, widths)).toList();
     }
 
-    private static String formatRow(List<String> row, List<Integer> widths) {
+    private static String formatRow(List<String> row, int[] widths) {
         int last = row.size() - 1;
         while (last > 0 && row.get(last).isEmpty()) {
             last--;
@@ -56,7 +52,7 @@ public final class Table {
         for (int column = 0; column < last; column++) {
             String field = row.get(column);
             line.append(field)
-                    .append(" ".repeat(widths.get(column) - Color.width(field)))
+                    .append(" ".repeat(widths[column] - Color.width(field)))
                     .append(COLUMN_SEPARATOR);
         }
         return line.append(row.get(last)).toString();
