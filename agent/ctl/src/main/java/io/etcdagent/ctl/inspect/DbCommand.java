@@ -186,14 +186,16 @@ public final class DbCommand {
                             + " Do not start etcd with this file or restore from it.")
                     .withDetails(DatabaseFile.formatCorruptions(result.corruptions(), result.corruptionCount()))
                     .withDetail("The readable part contains " + pages)
-                    .withNext(NextStep.forUnit(
-                            Place.HERE,
-                            "If this is a member's database file",
-                            new Operate(
-                                    OperationRequest.of(OperationKind.RECOVER).withDryRun(true))))
+                    .withNext(previewRecovery("If this is a member's database file"))
                     .withNext(NextStep.here(
                             "If this is a copy or a snapshot, save a new one", Call.of(Call.Kind.SNAPSHOT, "FILE")));
             return NoticeLayout.format(notice, Color.RED);
         }
+    }
+
+    /** Returns the step for a member whose files are corrupt. */
+    static NextStep previewRecovery(String purpose) {
+        OperationRequest dryRun = OperationRequest.of(OperationKind.RECOVER).withDryRun(true);
+        return NextStep.forUnit(Place.HERE, purpose, new Operate(dryRun));
     }
 }

@@ -12,13 +12,9 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalCorruption;
 import io.etcdagent.datadir.wal.WalCorruption.EtcdAction;
 import io.etcdagent.datadir.wal.WalSummary;
-import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
-import io.etcdagent.protocol.OperationRequest;
-import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.text.Color;
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;
@@ -127,11 +123,7 @@ public final class WalCommand {
                 lines.addAll(NoticeLayout.formatNextSteps(List.of(
                         NextStep.forCaller("To check for disk errors", "dmesg -T | tail -50"),
                         NextStep.findCause(),
-                        NextStep.forUnit(
-                                Place.HERE,
-                                "To preview the member replacement",
-                                new Operate(OperationRequest.of(OperationKind.RECOVER)
-                                        .withDryRun(true))))));
+                        DbCommand.previewRecovery("To preview the member replacement"))));
             } else if (wal.corruptions().stream()
                     .anyMatch(corruption -> corruption.etcdAction() == EtcdAction.TRUNCATE)) {
                 lines.addAll(NoticeLayout.formatNextSteps(List.of(NextStep.here("Before you start etcd", Show.CAUSE))));
