@@ -192,7 +192,7 @@ public final class EtcdAgentCtl {
     private void requireOneHost() throws CommandException {
         if (hosts().size() > 1) {
             String addresses = AgentHost.joinAddresses(hosts()).replace(",", ", ");
-            FollowUpCommand command = commandLine().withoutConsent().setOption("--host", "HOST");
+            FollowUpCommand command = commandLine().withoutConsent().setHosts("HOST");
             throw CommandException.usage(
                     "This command acts on one member, so name only that member's host.",
                     NextStep.forCaller("Replace HOST with one of " + addresses, command.toString()));

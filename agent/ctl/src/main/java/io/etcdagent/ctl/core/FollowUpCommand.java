@@ -116,17 +116,13 @@ public final class FollowUpCommand {
                 .toList();
     }
 
-    public FollowUpCommand withHosts(List<AgentHost> hosts) {
-        return setOption("--host", AgentHost.joinAddresses(hosts));
+    public FollowUpCommand setHosts(String addresses) {
+        return removeOption("--host").addOption("--host", addresses);
     }
 
     /** Returns the command without {@code --accept-loss}, so that a loss cannot be accepted by pasting. */
     public FollowUpCommand withoutConsent() {
         return removeOption(RetryOption.ACCEPT_LOSS.option());
-    }
-
-    public FollowUpCommand setOption(String option, String value) {
-        return removeOption(option).addOption(option, value);
     }
 
     /** Replaces the positional parameters. */

@@ -83,7 +83,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         }
         FollowUpCommand command = hosts.equals(ctl.hosts())
                 ? ctl.commandLine()
-                : ctl.commandLine().withHosts(hosts);
+                : ctl.commandLine().setHosts(AgentHost.joinAddresses(hosts));
         return NextStep.forCaller("To continue", command.toString());
     }
 

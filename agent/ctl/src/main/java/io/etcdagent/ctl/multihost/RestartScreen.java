@@ -213,8 +213,7 @@ public final class RestartScreen implements Console {
         String list = hosts.stream()
                 .map(host -> SshTransport.SCHEME + NextStep.sanitizeName(host))
                 .collect(Collectors.joining(","));
-        FollowUpCommand command =
-                ctl.commandLine().removeOption("--socket").setOption("--host", list.isEmpty() ? "HOSTS" : list);
+        FollowUpCommand command = ctl.commandLine().removeOption("--socket").setHosts(list.isEmpty() ? "HOSTS" : list);
         throw CommandException.usage(
                 describeNeedForLogin(), NextStep.forCaller("Where you can log in to all hosts", command.toString()));
     }
