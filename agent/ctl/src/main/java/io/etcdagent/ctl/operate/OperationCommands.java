@@ -311,10 +311,8 @@ public final class OperationCommands {
                     .printError(
                             ClusterRebuild.describeCopy(request, host.address().isEmpty() ? "the agent" : host.name()));
             Upload copy = RestoreFile.upload(ctl, host, withId);
-            try {
+            try (copy) {
                 return rebuildOneHost(ctl, withId);
-            } finally {
-                copy.close();
             }
         }
 
