@@ -32,6 +32,7 @@ import io.etcdagent.protocol.text.Color;
 import io.etcdagent.protocol.text.Paragraph;
 import java.util.ArrayList;
 import java.util.Collection;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
@@ -325,12 +326,9 @@ final class HealthScreen {
             return List.of();
         }
         Table table = new Table("NAME", "VERDICT", "ROLE", "VERSION", "DB SIZE", "");
+        List<String> names = report.members().stream().map(MemberHealth::name).toList();
         for (MemberHealth member : HealthCommands.sortByName(report.members())) {
-            boolean hasOwnName = !member.name().isEmpty()
-                    && report.members().stream()
-                                    .filter(other -> other.name().equals(member.name()))
-                                    .count()
-                            == 1;
+            boolean hasOwnName = !member.name().isEmpty() && Collections.frequency(names, member.name()) == 1;
             table.addRow(
                     hasOwnName ? member.name() : member.id(),
                     isImpaired(member) ? format(Verdict.DEGRADED) : HealthCommands.formatVerdict(member),
