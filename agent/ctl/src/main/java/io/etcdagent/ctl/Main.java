@@ -37,6 +37,7 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.WireEnum;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.StdioBridge;
 import java.io.FileDescriptor;
@@ -295,15 +296,13 @@ public final class Main {
 
     /** Adds the gates that can be overridden to the help of the command, if it starts an operation. */
     private static void listOverridableGates(String name, CommandLine command) {
-        for (OperationKind kind : OperationKind.values()) {
-            if (kind.wireName().equals(name.equals("restore") ? "rebuild" : name)
-                    && command.getCommandSpec().findOption("--override") != null) {
-                UsageMessageSpec usage = command.getCommandSpec().usageMessage();
-                String gates =
-                        "Gates that can be overridden: " + String.join(", ", GateId.overridableNames(kind)) + ".";
-                usage.description(Stream.concat(Stream.of(usage.description()), Stream.of(gates))
-                        .toArray(String[]::new));
-            }
+        Optional<OperationKind> kind = WireEnum.find(OperationKind.values(), name.equals("restore") ? "rebuild" : name);
+        if (kind.isPresent() && command.getCommandSpec().findOption("--override") != null) {
+            UsageMessageSpec usage = command.getCommandSpec().usageMessage();
+            String gates =
+                    "Gates that can be overridden: " + String.join(", ", GateId.overridableNames(kind.get())) + ".";
+            usage.description(Stream.concat(Stream.of(usage.description()), Stream.of(gates))
+                    .toArray(String[]::new));
         }
     }
 
