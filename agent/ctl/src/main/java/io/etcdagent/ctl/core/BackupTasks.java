@@ -19,8 +19,8 @@ public final class BackupTasks {
     /** Starts a task and returns its final state, which can take minutes for a large database. */
     public static BackupTask run(EtcdAgentCtl ctl, AgentHost host, BackupRequest request)
             throws AgentException, CommandException, InterruptedException {
-        BackupTask started =
-                ctl.request(host, target -> target.client().startBackup(request)).task();
+        BackupTask started = ctl.request(host, target -> target.client().startBackup(request))
+                .task();
         BackupTask task = started;
         try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
             while (started != null && task != null && task.id().equals(started.id())) {
@@ -34,10 +34,8 @@ public final class BackupTasks {
                 task = host.client().backups().task();
             }
         }
-        throw new CommandException(
-                ExitCode.FAILED,
-                ctl.steps(host)
-                        .apply(Notice.of("Result unknown: the agent was restarted.")
-                                .withNext(NextStep.here("To list the backups", Show.BACKUPS))));
+        Notice notice = Notice.of("Result unknown: the agent was restarted.")
+                .withNext(NextStep.here("To list the backups", Show.BACKUPS));
+        throw CommandException.failed(ctl.steps(host).apply(notice));
     }
 }

@@ -37,6 +37,10 @@ public final class CommandException extends Exception {
         return new CommandException(ExitCode.REFUSED, notice);
     }
 
+    public static CommandException failed(Notice notice) {
+        return new CommandException(ExitCode.FAILED, notice);
+    }
+
     /** Returns an exception for a file that the current user may not read. */
     public static CommandException accessDenied(AccessDeniedException cause) {
         return new CommandException(

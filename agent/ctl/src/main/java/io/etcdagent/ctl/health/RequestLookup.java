@@ -3,7 +3,6 @@ package io.etcdagent.ctl.health;
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
-import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.operate.RolloutFormatter;
@@ -66,8 +65,7 @@ record RequestLookup(EtcdAgentCtl ctl, Map<AgentHost, Timeline.Source> sources) 
                                 .map(operation -> Map.entry(host.getKey(), operation)))
                         .max(Comparator.comparing(
                                 found -> Instant.parse(found.getValue().startedAt())))
-                        .orElseThrow(() -> new CommandException(
-                                ExitCode.FAILED,
+                        .orElseThrow(() -> CommandException.failed(
                                 Notice.of("None of the last operations on " + hostNames() + " has failed.")
                                         .withDetail("Each host keeps its own operations.")));
         if (latest.getValue().failure() == null) {
@@ -129,8 +127,7 @@ record RequestLookup(EtcdAgentCtl ctl, Map<AgentHost, Timeline.Source> sources) 
                 .sorted()
                 .toList();
         Notice notice = Notice.of(id + " is not in the history of " + hostNames() + ".");
-        return new CommandException(
-                ExitCode.FAILED,
+        return CommandException.failed(
                 others.isEmpty()
                         ? notice.withDetail("It may be too old, or a request that has changed nothing.")
                         : notice.withDetail("Each host keeps its own operations.")

@@ -167,11 +167,9 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
         if (corruptions.count() == 0) {
             return code;
         }
-        throw new CommandException(
-                ExitCode.FAILED,
-                Notice.of(file + " is corrupt. The output is incomplete.")
-                        .withDetails(formatCorruptions(corruptions.retained(), corruptions.count()))
-                        .withNext(NextStep.here("To check the entire file", new ReadDatabase("check", file))));
+        throw CommandException.failed(Notice.of(file + " is corrupt. The output is incomplete.")
+                .withDetails(formatCorruptions(corruptions.retained(), corruptions.count()))
+                .withNext(NextStep.here("To check the entire file", new ReadDatabase("check", file))));
     }
 
     /** Formats the given corruptions, followed by the number that were omitted. */

@@ -63,8 +63,7 @@ final class PrefixPrinter {
             source.read(ctl, line -> collect(line, progress));
         }
         if (usage == null) {
-            throw new CommandException(
-                    ExitCode.FAILED,
+            throw CommandException.failed(
                     Notice.of("The agent is too old to measure the database for this etcd-agentctl.")
                             .withNext(NextStep.manual("Upgrade the agent, or use the etcd-agentctl on its host")));
         }

@@ -135,8 +135,7 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
             BackupTask task = BackupTasks.run(ctl, host, new BackupRequest(/* verify= */ false));
             String file = task.file();
             if (file == null) {
-                throw new CommandException(
-                        ExitCode.FAILED,
+                throw CommandException.failed(
                         Notice.of("Nothing was stopped, because the backup on " + node.memberName() + " has failed.")
                                 .withDetail(task.message()));
             }

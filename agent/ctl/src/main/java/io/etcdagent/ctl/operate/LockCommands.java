@@ -105,8 +105,7 @@ public final class LockCommands {
             }
             UnlockRequest request = new UnlockRequest(operation, reason.require("unlock"), force);
             if (force && !yes.isSet() && ctl.terminal().interactive() && !confirmRemoval(ctl, operation)) {
-                throw new CommandException(
-                        ExitCode.FAILED, Notice.of("The operation ID does not match. Nothing was changed."));
+                throw CommandException.failed(Notice.of("The operation ID does not match. Nothing was changed."));
             }
             return ctl.print(ctl.request(host -> host.client().unlock(request)), lock -> {
                 List<String> lines = new ArrayList<>();

@@ -418,13 +418,10 @@ public final class RolloutCommands {
                     terminal::printError);
         }
         if (!result.id().equals(initialState.id())) {
-            throw new CommandException(
-                    ExitCode.FAILED,
-                    Notice.of("The rollout has finished, and another one has been started.")
-                            .withNext(ctl.steps()
-                                    .apply(List.of(NextStep.here(
-                                            "To see the result of the first",
-                                            Call.of(Call.Kind.SHOW_OPERATION, initialState.id()))))));
+            Call showFirst = Call.of(Call.Kind.SHOW_OPERATION, initialState.id());
+            Notice notice = Notice.of("The rollout has finished, and another one has been started.")
+                    .withNext(NextStep.here("To see the result of the first", showFirst));
+            throw CommandException.failed(ctl.steps().apply(notice));
         }
         ctl.setResult(result);
 
