@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
-import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -315,9 +314,7 @@ abstract class MemberReplacement extends ResumableOperation {
     private Optional<Member> findNewMember(ClusterView cluster) {
         return plan().added()
                 .flatMap(cluster::find)
-                .or(() -> localEtcd
-                        .configuredMember()
-                        .flatMap(member -> new ReplacementContext(member, cluster).newMember(plan())));
+                .or(() -> findContext(cluster).flatMap(context -> context.newMember(plan())));
     }
 
     /**
@@ -927,10 +924,15 @@ abstract class MemberReplacement extends ResumableOperation {
     private Optional<ReplacementContext> observeConfirmedContext() throws RetryLaterException {
         ClusterView cluster = observer.observeCluster();
         requireNotSuperseded(cluster);
-        Optional<ConfiguredMember> configuredMember = localEtcd.configuredMember();
-        return configuredMember.isPresent() && cluster.members().isPresent() && !cluster.isListUnconfirmed()
-                ? Optional.of(new ReplacementContext(configuredMember.get(), cluster))
-                : Optional.empty();
+        return findContext(cluster).filter(context -> !cluster.isListUnconfirmed());
+    }
+
+    /** Returns the context for a view, or empty if it has no member list or etcd's settings are unavailable. */
+    final Optional<ReplacementContext> findContext(ClusterView cluster) {
+        return localEtcd
+                .configuredMember()
+                .filter(member -> cluster.members().isPresent())
+                .map(member -> new ReplacementContext(member, cluster));
     }
 
     /** Returns the deadline by which a step must make progress. */

@@ -100,7 +100,7 @@ public final class RecoverOperation extends MemberReplacement {
         stop.recheck();
         stop.stopEtcdOrAbort();
         compareStoppedData();
-        ReplacementPlan plan = observeContext()
+        ReplacementPlan plan = findContext(observer.observeCluster())
                 .orElseThrow(() -> OperationAbortedException.failed("Cannot determine which member to replace."))
                 .plan();
         // Check again, because the stop affects the cluster if the member was actually running.
@@ -201,16 +201,6 @@ public final class RecoverOperation extends MemberReplacement {
                 .and(replacement.inspector().compare(observation, observation.cluster()));
         verdict = stopped;
         run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(stopped.isRedundant()));
-    }
-
-    // ---- before the point of no return ----
-
-    private Optional<ReplacementContext> observeContext() {
-        ClusterView cluster = observer.observeCluster();
-        return localEtcd
-                .configuredMember()
-                .filter(member -> cluster.members().isPresent())
-                .map(member -> new ReplacementContext(member, cluster));
     }
 
     // ---- after the point of no return ----
@@ -359,9 +349,8 @@ public final class RecoverOperation extends MemberReplacement {
         if (run.checkpoint().phase() != Phase.ADD || plan == null) {
             return Optional.empty();
         }
-        List<Member> downVoters = localEtcd
-                .configuredMember()
-                .map(configured -> new ReplacementContext(configured, cluster).votersBlockingAdd(plan))
+        List<Member> downVoters = findContext(cluster)
+                .map(context -> context.votersBlockingAdd(plan))
                 .orElse(List.of());
         try {
             if (downVoters.isEmpty()
@@ -381,7 +370,7 @@ public final class RecoverOperation extends MemberReplacement {
     @Override
     protected OperationResult dryRun() throws InterruptedException {
         OperationResult result = super.dryRun();
-        observeContext().ifPresent(this::reportPlan);
+        findContext(observer.observeCluster()).ifPresent(this::reportPlan);
         if (result.state() != OperationState.SUCCEEDED
                 && GateView.missingConsent(result.gates()).isEmpty()) {
             return result;
