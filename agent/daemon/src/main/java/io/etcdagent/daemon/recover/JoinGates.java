@@ -130,7 +130,7 @@ public final class JoinGates {
         }
 
         public boolean isEtcdDown() {
-            return observation.unit().map(UnitState::isDown).orElse(false);
+            return observation.unitMatches(UnitState::isDown);
         }
     }
 

@@ -95,7 +95,7 @@ public final class RecoverGates {
 
         /** Returns whether etcd is running on this host without serving, while the other voters form a quorum. */
         private boolean isRunningOutsideQuorum() {
-            return observation.unit().filter(unit -> unit.mainPid() != 0).isPresent()
+            return observation.unitMatches(unit -> unit.mainPid() != 0)
                     && cluster().localMember().filter(cluster()::isServing).isEmpty()
                     && cluster()
                             .members()

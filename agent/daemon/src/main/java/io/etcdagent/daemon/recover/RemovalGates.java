@@ -279,10 +279,7 @@ public final class RemovalGates {
                             removeFromAnotherHost(cluster.find(leaving).isPresent() ? leaving : otherMember.get())));
         }
         if (cluster.status(leaving).isPresent()
-                && observation
-                        .unit()
-                        .filter(unit -> unit.isDown() || unit.isAutoRestarting())
-                        .isPresent()) {
+                && observation.unitMatches(unit -> unit.isDown() || unit.isAutoRestarting())) {
             return GateView.fail(
                     GateId.SAME_MEMBER,
                     "The unit is down, but " + cluster.label(leaving)

@@ -262,8 +262,7 @@ public final class RebuildCheck {
             aliveVoter = member.get().liveness() == Liveness.ALIVE
                     && !member.get().member().learner();
         } else {
-            boolean unitRunning =
-                    observation.unit().isPresent() && !observation.unit().get().isDown();
+            boolean unitRunning = observation.unitMatches(unit -> !unit.isDown());
             aliveVoter = cluster.members().isEmpty() && unitRunning;
         }
         return new PreStopState(

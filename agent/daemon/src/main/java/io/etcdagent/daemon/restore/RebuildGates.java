@@ -260,7 +260,7 @@ public final class RebuildGates {
      */
     public static List<GateView> checkStop(HealthObservation observation, String localName, OperationRequest request) {
         ClusterView cluster = observation.cluster();
-        boolean down = observation.unit().filter(UnitState::isDown).isPresent() || observation.isInRestartLoop();
+        boolean down = observation.unitMatches(UnitState::isDown) || observation.isInRestartLoop();
         if (down
                 || (cluster.quorum() != Quorum.SERVING
                         && cluster.clusterMismatch().isEmpty()
@@ -367,10 +367,7 @@ public final class RebuildGates {
     private static GateView withAlternative(GateView gate, RebuildContext context) {
         // etcd applies its WAL even without a quorum, but a start does not help if the last one has failed.
         boolean mayStart = !context.local().aliveVoter()
-                && context.observation()
-                        .unit()
-                        .filter(unit -> unit.isDown() && unit.result() != ServiceResult.EXIT_CODE)
-                        .isPresent();
+                && context.observation().unitMatches(unit -> unit.isDown() && unit.result() != ServiceResult.EXIT_CODE);
         if (context.unappliedWrites() > 0 && mayStart) {
             return gate.withNext(List.of(context.spelling()
                     .here("To keep the writes in the WAL, start etcd before you retry", Control.START)));
