@@ -34,7 +34,6 @@ import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Step;
-import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -255,9 +254,7 @@ public final class RemovalGates {
             return GateView.fail(GateId.SAME_MEMBER, identity.describeCopy().orElseThrow(), NextStep.findCause());
         }
         Optional<MemberId> entryWithLocalUrl = cluster.allMembers().stream()
-                .filter(entry -> configured.isPresent()
-                        && !Collections.disjoint(
-                                entry.peerUrls(), configured.get().peerUrls()))
+                .filter(entry -> configured.isPresent() && configured.get().sharesPeerUrl(entry))
                 .map(Member::id)
                 .findFirst();
         Optional<MemberId> otherMember = Stream.of(

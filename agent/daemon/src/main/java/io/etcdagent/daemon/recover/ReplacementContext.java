@@ -122,7 +122,7 @@ record ReplacementContext(ConfiguredMember configuredMember, ClusterView cluster
      */
     String initialCluster() {
         List<Member> peers = cluster.allMembers().stream()
-                .filter(member -> member.peerUrls().stream().noneMatch(configuredMember.peerUrls()::contains))
+                .filter(member -> !configuredMember.sharesPeerUrl(member))
                 .toList();
         Stream<String> peerEntries =
                 peers.stream().flatMap(member -> formatEntries(uniqueName(peers, member), member.peerUrls()));
