@@ -299,10 +299,7 @@ public final class RestartScreen implements Console {
         }
         for (ConnectedAgent agent : agents) {
             try {
-                agent.operations().stream()
-                        .filter(task::includes)
-                        .findFirst()
-                        .ifPresent(operation -> setResult(agent.host(), operation));
+                task.findLastOperation(agent).ifPresent(operation -> setResult(agent.host(), operation));
             } catch (CommandException ignored) {
                 // The exit status says whether the host is done.
             }

@@ -216,15 +216,11 @@ public final class ClusterRestart {
             return console.isInterrupted() ? reported : awaitBoot(agent, reported);
         }
         try {
-            findLastOperation(agent).ifPresent(last -> skipIfOnlyServicesFailed(agent, last));
+            task.findLastOperation(agent).ifPresent(last -> skipIfOnlyServicesFailed(agent, last));
         } catch (CommandException ignored) {
             // The host remains on the list.
         }
         return reported;
-    }
-
-    private Optional<OperationView> findLastOperation(Agent agent) throws CommandException {
-        return agent.operations().stream().filter(task::includes).findFirst();
     }
 
     /** Takes a host off the list whose work is done, although a service has stopped. Repeating it would stop that again. */
@@ -242,7 +238,7 @@ public final class ClusterRestart {
         Duration nextReport = console.elapsed().plus(REPORT_INTERVAL.dividedBy(2));
         while (!console.isInterrupted() && console.elapsed().compareTo(deadline) < 0) {
             try {
-                OperationView last = findLastOperation(agent).orElse(null);
+                OperationView last = task.findLastOperation(agent).orElse(null);
                 if (last == null || (last.state() != OperationState.RUNNING && !last.awaitsBoot())) {
                     return conclude(agent, last, reported);
                 }

@@ -6,6 +6,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.UUID;
 
 /**
@@ -69,8 +70,10 @@ public record RestartTask(OperationRequest options, List<String> command, boolea
         return path.substring(path.lastIndexOf('/') + 1);
     }
 
-    /** Returns whether the operation is a part of this task. */
-    public boolean includes(OperationView operation) {
-        return Objects.equals(operation.requestId(), options.requestId());
+    /** Asks the agent for the latest of its operations that is a part of this task. */
+    public Optional<OperationView> findLastOperation(Agent agent) throws CommandException {
+        return agent.operations().stream()
+                .filter(operation -> Objects.equals(operation.requestId(), options.requestId()))
+                .findFirst();
     }
 }
