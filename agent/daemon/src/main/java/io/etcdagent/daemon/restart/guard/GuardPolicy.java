@@ -156,7 +156,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
         Optional<String> noLock = alarm.or(() -> otherRecord.map(record -> record.describe() + "."))
                 .or(() -> Optional.ofNullable(lock.failure()));
         Optional<Member> restarting = otherVoters().stream()
-                .filter(voter -> otherRecord.stream().noneMatch(record -> isFor(record, voter.id())))
+                .filter(voter -> otherRecord.stream().noneMatch(record -> record.isFor(voter)))
                 .filter(voter -> mayBeRestarting(voter, request.job()))
                 .findFirst();
         if (noLock.isPresent() && restarting.isPresent() && !request.lastAttempt()) {
@@ -183,7 +183,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
      * @param inProgress an operation whose member may stop at any moment
      */
     Optional<String> findQuorumLoss(Optional<Disruption> inProgress) {
-        Predicate<Member> stopping = voter -> inProgress.stream().anyMatch(record -> isFor(record, voter.id()));
+        Predicate<Member> stopping = voter -> inProgress.stream().anyMatch(record -> record.isFor(voter));
         RemainingQuorum others = RemainingQuorum.of(cluster).without(local).without(stopping);
         if (others.answer() != Answer.NO) {
             return Optional.empty();
@@ -204,7 +204,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     private boolean mustAwait(Disruption record, Duration age, Job job) {
         boolean outlastsLock = record.kind() == OperationKind.GUARD || record.kind() == OperationKind.REBOOT_LOCK;
         // The record of a member that stays up belongs to an agent that cannot remove it.
-        boolean up = otherVoters().stream().anyMatch(voter -> isFor(record, voter.id()) && !isDown(cluster, voter));
+        boolean up = otherVoters().stream().anyMatch(voter -> record.isFor(voter) && !isDown(cluster, voter));
         Duration timeout = up && record.kind() == OperationKind.GUARD ? RESTART_TIMEOUT : REBOOT_TIMEOUT;
         // The start that ends a maintenance restarts an etcd that another program has started early, and takes no lock.
         boolean mayStopAgain = up && record.kind() == OperationKind.STOP;
@@ -250,11 +250,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
     }
 
     private boolean isLocal(Disruption record) {
-        return isFor(record, local);
-    }
-
-    private static boolean isFor(Disruption record, MemberId id) {
-        return record.memberId().equals(id.hex());
+        return record.memberId().equals(local.hex());
     }
 
     private MemberList members() {
