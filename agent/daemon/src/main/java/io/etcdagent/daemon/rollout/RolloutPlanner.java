@@ -194,10 +194,12 @@ final class RolloutPlanner {
                 + (kind == RolloutKind.DEFRAGMENT
                         ? "etcd does not defragment learners."
                         : "it has no running agent.")));
-        cluster.allMembers().stream()
+        List<String> memberIds = members.stream().map(RolloutMemberView::id).toList();
+        List<Member> excluded = cluster.allMembers().stream()
+                .filter(member -> !memberIds.contains(member.id().hex()))
+                .toList();
+        excluded.stream()
                 .filter(member -> !leftOut.contains(member))
-                .filter(member -> members.stream()
-                        .noneMatch(planned -> planned.id().equals(member.id().hex())))
                 .forEach(member -> notes.add(cluster.name(member) + " is left out."));
         RolloutView view = RolloutView.builder(
                         id,
@@ -213,11 +215,8 @@ final class RolloutPlanner {
                 .notes(notes)
                 .members(members)
                 .build();
-        List<String> memberIds = members.stream().map(RolloutMemberView::id).toList();
-        List<String> excludedIds = cluster.allMembers().stream()
-                .map(member -> member.id().hex())
-                .filter(memberId -> !memberIds.contains(memberId))
-                .toList();
+        List<String> excludedIds =
+                excluded.stream().map(member -> member.id().hex()).toList();
         return new Rollout(node.cluster().hex(), view, excludedIds, null, key.orElse(null));
     }
 
