@@ -408,8 +408,7 @@ final class RolloutPlanner {
     static List<GateView> adaptStopGates(
             List<GateView> gates, RolloutKind kind, ClusterView cluster, Spelling spelling) {
         List<GateView> failed = Gate.failed(gates);
-        boolean needsOutage = failed.size() == 1
-                && failed.get(0).is(GateId.QUORUM_AFTER_STOP)
+        boolean needsOutage = Gate.containsOnly(GateId.QUORUM_AFTER_STOP, failed)
                 && failed.get(0).retryWith() != null;
         List<NextStep> steps = spelling.spell(
                 kind == RolloutKind.DEFRAGMENT

@@ -97,9 +97,8 @@ public final class ClearAlarmOperation extends Operation {
                     .raiseQuota(localEtcd.spelling().supervisor());
             Notice notice = noticeWithCount("Some members may not have enough disk space to defragment.")
                     .withDetail("Free up disk space on those hosts, or raise the quota.")
-                    .withNext(spell(raiseQuota.afterClause("To raise the quota")))
-                    .withNext(spell(RETRY));
-            throw OperationAbortedException.incomplete(notice, diskSpaceFailures);
+                    .withNext(spell(raiseQuota.afterClause("To raise the quota")));
+            throw retryableFailure(notice, diskSpaceFailures);
         }
         return disarm(recheckGates(), totalSize(initialCluster));
     }
@@ -240,7 +239,7 @@ public final class ClearAlarmOperation extends Operation {
 
     private GateView checkDiskSpace(MemberObservation member, ClusterView cluster) {
         MemberId id = member.member().id();
-        boolean isLocal = id.equals(cluster.localId().orElse(null));
+        boolean isLocal = cluster.isLocal(member.member());
         return DiskSpaceGate.checkForAlarmClearing(
                 member,
                 isLocal,
