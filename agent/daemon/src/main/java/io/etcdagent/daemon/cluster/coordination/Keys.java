@@ -82,7 +82,7 @@ public record Keys(String prefix) {
         return prefix + "/backup/latest";
     }
 
-    /** Returns the key whose revision asks every agent to run its preflight. Its value is not read. */
+    /** Returns the key whose revision asks every agent to run its preflight. Its value marks a defragmentation. */
     public String preflightRequest() {
         return prefix + "/preflight-request";
     }
