@@ -252,8 +252,7 @@ public final class GateCheck {
             Disruption disruption =
                     record.read().map(StoredDisruption::disruption).orElse(null);
             if (disruption == null) {
-                RecordState none = new RecordState.None();
-                return stage.recordWritten() ? none.expectWrittenBy(operation) : none;
+                return stage.recordWritten() ? new RecordState.Removed() : new RecordState.None();
             }
             return (stage.holdsLock() && disruption.operation().equals(operation)) || reusable.test(disruption)
                     ? new RecordState.Owned(disruption.operation())

@@ -96,16 +96,11 @@ public final class StopGates {
         record Owned(String operation) implements RecordState {}
 
         /** This operation wrote the record, but it was removed externally. */
-        record Removed(String operation) implements RecordState {}
+        record Removed() implements RecordState {}
 
         record OwnedByOther(String description) implements RecordState {}
 
         record Unknown(String reason) implements RecordState {}
-
-        /** Maps {@link None} to {@link Removed}, for an operation that has already written its record. */
-        default RecordState expectWrittenBy(String operation) {
-            return this instanceof None ? new Removed(operation) : this;
-        }
     }
 
     /** Passes if systemd reports the unit's state. Otherwise the agent could not stop or start the unit either. */

@@ -235,7 +235,7 @@ class StopGatesTest extends AbstractGatesTest {
 
     private static Stream<GateCase> coordinationCases() {
         LockState expired = new LockState.Held(Duration.ofSeconds(-1), Duration.ZERO);
-        RecordState removed = new RecordState.Removed("op-1");
+        RecordState removed = new RecordState.Removed();
         RecordState ownedByOther = new RecordState.OwnedByOther("m2, restart op-2");
         return Stream.of(
                 passing(
@@ -327,13 +327,6 @@ class StopGatesTest extends AbstractGatesTest {
     @Test
     void rootCauses_noMemberList_omitMemberGates() {
         assertRootCauses(threeMembers().noMemberList(), GateId.CLUSTER_REACHABLE);
-    }
-
-    @Test
-    void expectWrittenBy_missingRecord_returnsRemoved() {
-        RecordState owned = new RecordState.Owned("op-1");
-        assertEquals(new RecordState.Removed("op-1"), new RecordState.None().expectWrittenBy("op-1"));
-        assertEquals(owned, owned.expectWrittenBy("op-1"));
     }
 
     @Test
