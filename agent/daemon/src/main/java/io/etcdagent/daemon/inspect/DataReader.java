@@ -14,7 +14,6 @@ import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.time.Deadline;
-import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.protocol.Durations;
@@ -165,10 +164,8 @@ public final class DataReader {
     private final Semaphore readPermits = new Semaphore(MAX_READS);
 
     public static DataReader create(HostContext host, ClusterAccess cluster, SpaceAdvisor advisor) {
-        Supplier<Optional<Path>> file = () -> host.settings()
-                .current()
-                .map(member -> MemberFiles.databaseFile(
-                        member.settings().dataDirectory().value()));
+        Supplier<Optional<Path>> file =
+                () -> host.settings().current().map(member -> member.settings().databaseFile());
         return new DataReader(
                 cluster.newDataClient(),
                 cluster::connection,

@@ -10,7 +10,6 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.preflight.DataCheck;
 import io.etcdagent.daemon.operation.preflight.HostPreflight;
 import io.etcdagent.datadir.CorruptionException;
-import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.wal.V2Data;
@@ -171,8 +170,7 @@ public final class UpgradeCheck {
 
     private static List<GateView> checkStoredMembers(EtcdSettings settings, ClusterView cluster)
             throws IOException, CorruptionException {
-        List<StoredMember> stored = MvccStore.read(
-                        MemberFiles.databaseFile(settings.dataDirectory().value()), MvccStore::members)
+        List<StoredMember> stored = MvccStore.read(settings.databaseFile(), MvccStore::members)
                 .value()
                 .members();
         return compareMembers(stored, cluster.allMembers());

@@ -20,7 +20,6 @@ import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.settings.SettingsSource;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.datadir.MemberFiles;
 import java.io.IOException;
 import java.nio.file.FileStore;
 import java.nio.file.Files;
@@ -110,8 +109,7 @@ public final class DiskSpaceReports implements AutoCloseable {
         AtomicReference<@Nullable FileStore> store = new AtomicReference<>();
         return () -> {
             Path file = settings.current()
-                    .map(member -> MemberFiles.databaseFile(
-                            member.settings().dataDirectory().value()))
+                    .map(member -> member.settings().databaseFile())
                     .filter(Files::exists)
                     .orElse(null);
             try {

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.datadir.MemberFiles;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.nio.file.Path;
@@ -213,6 +214,10 @@ public final class EtcdSettings {
     /** Returns the effective WAL directory. */
     public SourcedValue<Path> walDirectory() {
         return path("wal-dir").orElseGet(() -> dataDirectory().map(data -> data.resolve("member/wal")));
+    }
+
+    public Path databaseFile() {
+        return MemberFiles.databaseFile(dataDirectory().value());
     }
 
     public List<Path> storageDirectories() {

@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.health.advice.Plan;
-import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -75,8 +74,7 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
                         : "If its history differs from the others', as after disks were restored, it may have writes that the cluster lacks.",
                 List.of(),
                 assessment.host().config().stream()
-                        .map(config -> MemberFiles.databaseFile(
-                                config.settings().dataDirectory().value()))
+                        .map(config -> config.settings().databaseFile())
                         .map(file -> NextStep.here(purpose, new Action.ReadDatabase("keys", file)))
                         .toList()));
     }

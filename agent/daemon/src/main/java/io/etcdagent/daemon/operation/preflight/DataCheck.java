@@ -154,7 +154,7 @@ public final class DataCheck {
                     .concerningFiles(List.of(configuredWal, runningWal.get())));
         }
         List<PreflightFinding> findings = new ArrayList<>(checkOwner(data, nextStart, cluster));
-        Path databaseFile = databaseFile(nextStart.settings());
+        Path databaseFile = nextStart.settings().databaseFile();
         if (Files.notExists(databaseFile)) {
             // With a separate WAL directory, this means that the data directory is lost or not mounted.
             findings.add(new PreflightFinding(
@@ -401,7 +401,7 @@ public final class DataCheck {
      */
     public static Optional<EtcdVersion> storedClusterVersion(EtcdSettings settings) {
         try {
-            return MvccStore.read(databaseFile(settings), MvccStore::clusterVersion)
+            return MvccStore.read(settings.databaseFile(), MvccStore::clusterVersion)
                     .value()
                     .flatMap(EtcdVersion::parse);
         } catch (IOException | CorruptionException e) {
@@ -436,10 +436,6 @@ public final class DataCheck {
             log.debug("Cannot look for v2 keys: {}", e.toString());
             return false;
         }
-    }
-
-    private static Path databaseFile(EtcdSettings settings) {
-        return MemberFiles.databaseFile(settings.dataDirectory().value());
     }
 
     private static PreflightFinding notChecked(String reason) {

@@ -26,7 +26,6 @@ import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
-import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;
 import io.etcdagent.protocol.Action.Shell;
@@ -215,7 +214,7 @@ public final class HostPreflight implements Preflight {
                 ? nextStart.settings()
                 : nextStart.runningSettings().orElse(nextStart.settings());
         Path wal = settings.walDirectory().value();
-        Path database = MemberFiles.databaseFile(settings.dataDirectory().value());
+        Path database = settings.databaseFile();
         return nextStart
                 .process()
                 .filter(process -> Files.isDirectory(wal) && !isHidden(database))

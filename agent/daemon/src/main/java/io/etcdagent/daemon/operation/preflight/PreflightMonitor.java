@@ -14,7 +14,6 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -124,10 +123,7 @@ public final class PreflightMonitor implements AutoCloseable {
                 .map(LocalMember::settings)
                 .map(settings -> List.<Object>of(
                         Fingerprint.of(settings.walDirectory().value()),
-                        Fingerprint.of(MemberFiles.databaseFile(
-                                        settings.dataDirectory().value()))
-                                .attributes()
-                                .getOrDefault("ino", 0)))
+                        Fingerprint.of(settings.databaseFile()).attributes().getOrDefault("ino", 0)))
                 .orElse(List.of());
     }
 
