@@ -12,10 +12,8 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import java.util.EnumSet;
 import java.util.List;
-import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.stream.Collectors;
 
 /** Allows etcd to be stopped or started only if the preflight for its next start passes. */
 public final class PreflightGate {
@@ -31,8 +29,7 @@ public final class PreflightGate {
     public static GateView checkStart(StartVerdict verdict, Spelling spelling) {
         return verdict.safe()
                 ? GateView.pass(GateId.PREFLIGHT, verdict.evidence()).withSkipped(verdict.partial())
-                : fail(verdict.evidence(), spelling.spell(verdict.nextSteps()))
-                        .toView(GateId.PREFLIGHT, true, Set.of());
+                : fail(verdict.evidence(), spelling.spell(verdict.nextSteps())).toView(GateId.PREFLIGHT);
     }
 
     /**
@@ -79,10 +76,11 @@ public final class PreflightGate {
     }
 
     private static GateResult fail(String evidence, List<NextStep> steps) {
-        Map<Boolean, List<NextStep>> partitions = steps.stream().collect(Collectors.partitioningBy(NextStep::isManual));
-        List<NextStep> manualSteps = partitions.getOrDefault(true, List.of());
+        List<NextStep> manualSteps = steps.stream().filter(NextStep::isManual).toList();
+        List<NextStep> commands =
+                steps.stream().filter(step -> !step.isManual()).toList();
         String remedy = manualSteps.isEmpty() ? null : NextStep.join(manualSteps);
         // No retry option: pasting the override would usually leave the member down.
-        return new GateResult(false, evidence, remedy, partitions.getOrDefault(false, List.of()), null, null, false);
+        return new GateResult(false, evidence, remedy, commands, null, null, false);
     }
 }
