@@ -185,10 +185,7 @@ public final class MemberStart {
 
     /** Like {@link #awaitHealthy}, but never starts etcd, because a start would replace a pending stop job. */
     public List<GateView> awaitHealthyWithoutStart(Deadline deadline) throws InterruptedException {
-        return await(
-                deadline,
-                () -> {},
-                observation -> observation.unit().map(MemberStart::hasExited).orElse(false));
+        return await(deadline, () -> {}, MemberStart::hasExited);
     }
 
     private void startIfCrashed() {
@@ -201,8 +198,7 @@ public final class MemberStart {
     }
 
     private boolean isCrashLooping(HealthObservation observation) {
-        boolean exited = observation.unit().map(MemberStart::hasExited).orElse(false);
-        if (!exited) {
+        if (!hasExited(observation)) {
             return false;
         }
         if (crashLoopDeadline == null) {
@@ -211,8 +207,10 @@ public final class MemberStart {
         return crashLoopDeadline.isExpired();
     }
 
-    private static boolean hasExited(UnitState state) {
-        return state.hasEnded() || state.isAutoRestarting() || (state.restarts() > 1 && !state.isActive());
+    private static boolean hasExited(HealthObservation observation) {
+        UnitState state = observation.unit().orElse(null);
+        return state != null
+                && (state.hasEnded() || state.isAutoRestarting() || (state.restarts() > 1 && !state.isActive()));
     }
 
     private List<GateView> await(Deadline deadline, Runnable beforeObservation, Predicate<HealthObservation> isFatal)
