@@ -311,7 +311,7 @@ public final class MemberLifecycle {
     /** Assesses the member's failure, and publishes its log line. */
     private Assessment diagnose(OperationRun run) {
         Assessment assessment = assessor.assess(observer.observe());
-        assessment.logLine().ifPresent(line -> run.reportOutput("etcd", line));
+        assessment.logLine().ifPresent(line -> run.events().reportOutput("etcd", line));
         return assessment;
     }
 }

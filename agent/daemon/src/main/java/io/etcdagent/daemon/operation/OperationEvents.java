@@ -186,8 +186,11 @@ public final class OperationEvents implements MemberStart.ProgressListener {
                 .build();
     }
 
-    /** Publishes a line of output. The line is not added to the view, which observers and etcd's clients can read. */
-    synchronized void reportOutput(String program, String line) {
+    /**
+     * Publishes a line that etcd has written. Reading this output requires the {@code inspect} role, so it must not be
+     * included in a message. The line is not added to the view, which observers and etcd's clients can read.
+     */
+    public synchronized void reportOutput(String program, String line) {
         String output = program + ": " + line;
         log.info("{} {}, {}", view.kind().wireName(), view.id(), output);
         publish(output, /* minor= */ false);

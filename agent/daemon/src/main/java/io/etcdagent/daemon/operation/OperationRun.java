@@ -169,16 +169,6 @@ public final class OperationRun {
         events.reportProgress(message);
     }
 
-    /**
-     * Publishes a line that etcd has written. Reading this output requires the {@code inspect} role, so it
-     * must not be included in a message.
-     *
-     * @param source the name of the program
-     */
-    public void reportOutput(String source, String line) {
-        events.reportOutput(source, line);
-    }
-
     public RescueTimerRenewal timerRenewal() {
         return timerRenewal;
     }

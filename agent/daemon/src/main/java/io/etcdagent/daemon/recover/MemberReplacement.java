@@ -741,7 +741,7 @@ abstract class MemberReplacement extends ResumableOperation {
     }
 
     private RetryLaterException stagingFailure(String message, StagingEtcd.Instance instance) throws IOException {
-        run.reportOutput("staging etcd", instance.lastMessage());
+        run.events().reportOutput("staging etcd", instance.lastMessage());
         return new RetryLaterException(
                 message + " The agent's log on that member's host has etcd's last line, after 'staging etcd:'");
     }

@@ -40,7 +40,7 @@ final class RestoreTrial {
             // The restore tool marks the history as compacted, and etcd deletes it after its start.
             while (!etcd.isReady() || (tooLarge && !isCompacted())) {
                 if (!etcd.isRunning() || deadline.isExpired()) {
-                    run.reportOutput("etcd", etcd.lastMessage());
+                    run.events().reportOutput("etcd", etcd.lastMessage());
                     throw new IOException("This host's etcd cannot run the restored data: it "
                             + (etcd.isRunning() ? "did not become ready" : "has exited"));
                 }
