@@ -55,8 +55,7 @@ public final class WarningExchange {
     /** Takes this host's warnings from the list. They stay the same while etcd would reject a write. */
     public synchronized void update(ClusterView view, Concerns concerns) {
         // The preflight of a member that is down is outdated once that member serves.
-        boolean adding = nextAddition.isExpired()
-                && view.localMember().filter(view::isServing).isPresent();
+        boolean adding = nextAddition.isExpired() && view.isLocalMemberServing();
         if (acceptsWrites(view)) {
             nextAddition = adding ? time.after(INTERVAL) : nextAddition;
             ids = concerns.all().stream()

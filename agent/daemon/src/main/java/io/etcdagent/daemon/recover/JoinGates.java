@@ -95,8 +95,7 @@ public final class JoinGates {
         /** Returns whether the local etcd serves in that cluster. Forks share their IDs, but not their member lists. */
         public boolean servesIn(ClusterView target) {
             ClusterView own = observation.cluster();
-            return own.members().equals(target.members())
-                    && own.localMember().filter(own::isServing).isPresent();
+            return own.members().equals(target.members()) && own.isLocalMemberServing();
         }
 
         /** Returns whether the agent has found that cluster beside its own one, or in its place. */

@@ -96,7 +96,7 @@ public final class RecoverGates {
         /** Returns whether etcd is running on this host without serving, while the other voters form a quorum. */
         private boolean isRunningOutsideQuorum() {
             return observation.unitMatches(unit -> unit.mainPid() != 0)
-                    && cluster().localMember().filter(cluster()::isServing).isEmpty()
+                    && !cluster().isLocalMemberServing()
                     && cluster()
                             .members()
                             .filter(list -> cluster().servingVoters().size() >= list.quorum())

@@ -55,7 +55,7 @@ public record DataInspector(
             // A transaction can have succeeded on this member alone.
             return UniqueWrites.possible("its data differs from theirs");
         }
-        if (target.localMember().filter(target::isServing).isPresent()) {
+        if (target.isLocalMemberServing()) {
             return UniqueWrites.NONE;
         }
         MemberList list = target.members().orElseThrow();

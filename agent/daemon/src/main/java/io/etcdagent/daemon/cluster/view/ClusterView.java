@@ -648,6 +648,10 @@ public record ClusterView(
         return localId.flatMap(this::find);
     }
 
+    public boolean isLocalMemberServing() {
+        return localMember().filter(this::isServing).isPresent();
+    }
+
     /**
      * Returns whether this host lacks all addresses in the member's peer URLs, could not check them in time,
      * advertises another host, or only resolves their names to itself while the member runs elsewhere.

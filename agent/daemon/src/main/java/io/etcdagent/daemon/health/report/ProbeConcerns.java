@@ -338,7 +338,7 @@ final class ProbeConcerns {
     }
 
     private Optional<Concern> describeUnit() {
-        boolean serving = view.localMember().filter(view::isServing).isPresent();
+        boolean serving = view.isLocalMemberServing();
         Harm harm = serving ? Harm.IMPAIRMENT : Harm.OUTAGE;
         UnitState unit = observation.unit().orElse(null);
         String state = observation.describeUnit(node.unitName());

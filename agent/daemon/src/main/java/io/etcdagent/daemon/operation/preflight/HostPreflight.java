@@ -160,7 +160,7 @@ public final class HostPreflight implements Preflight {
     /** Returns whether the last good manifest passes the preflight. The kubelet applies it without asking any gate. */
     private boolean canRestoreManifest(NextStart.Pod pod, NextStart current, ClusterView cluster) {
         // An etcd that does not serve may be running on the wrong data.
-        boolean serving = cluster.localMember().filter(cluster::isServing).isPresent();
+        boolean serving = cluster.isLocalMemberServing();
         try {
             NextStart former = pod.readFormerStart(serving ? current.runningSettings() : Optional.empty())
                     .orElse(null);

@@ -74,7 +74,7 @@ public final class StartSafety {
         if (examination.data() == Data.ROLLED_BACK
                 && RemainingQuorum.of(cluster).without(cluster::isLocal).answer() == Answer.YES) {
             // The others have a quorum without this member, whose etcd panics if the leader recalls its longer log.
-            boolean serving = cluster.localMember().filter(cluster::isServing).isPresent();
+            boolean serving = cluster.isLocalMemberServing();
             hazards.add(new PreflightFinding(
                     Kind.MEMBER_ROLLED_BACK,
                     "This member's data was rolled back, so etcd cannot be relied on to rejoin with it.",
