@@ -143,7 +143,7 @@ final class JoinGateCheck {
         Optional<Member> replaced = JoinGates.findReplaced(cluster, replace, host.configuredMember());
         ConfiguredMember local = host.configuredMember();
         LocalNode node = new LocalNode(
-                cluster.members().orElseThrow().clusterId(),
+                cluster.clusterId().orElseThrow(),
                 local.fallbackId(),
                 local.name(),
                 services.localEtcd().host());

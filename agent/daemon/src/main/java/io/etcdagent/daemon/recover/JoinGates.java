@@ -105,11 +105,7 @@ public final class JoinGates {
         }
 
         private boolean monitors(ClusterView target) {
-            return observation
-                    .cluster()
-                    .members()
-                    .map(MemberList::clusterId)
-                    .equals(target.members().map(MemberList::clusterId));
+            return observation.cluster().clusterId().equals(target.clusterId());
         }
 
         /**

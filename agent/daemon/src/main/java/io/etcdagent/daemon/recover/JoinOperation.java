@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -355,8 +356,7 @@ public final class JoinOperation extends MemberReplacement {
 
     /** Switches to the cluster to join, unless the agent has already switched and may have a newer member list. */
     private void switchToTarget() {
-        Optional<String> currentId =
-                observer.observeCluster().members().map(list -> list.clusterId().hex());
+        Optional<String> currentId = observer.observeCluster().clusterId().map(ClusterId::hex);
         if (!currentId.equals(Optional.of(joinPlan().target().clusterId()))) {
             switchTo(joinPlan().target(), null);
         }

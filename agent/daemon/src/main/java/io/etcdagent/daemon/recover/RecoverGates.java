@@ -161,8 +161,8 @@ public final class RecoverGates {
     private static GateResult clusterReachable(RecoverContext context) {
         ClusterView cluster = context.cluster();
         return StopGates.checkMemberList(cluster)
-                .orElseGet(() -> pass("Cluster "
-                        + cluster.members().orElseThrow().clusterId().hex() + " has a quorum without this member."));
+                .orElseGet(() -> pass(
+                        "Cluster " + cluster.clusterId().orElseThrow().hex() + " has a quorum without this member."));
     }
 
     /** Passes if this node has exactly one entry in the member list, or if its entry was removed. */

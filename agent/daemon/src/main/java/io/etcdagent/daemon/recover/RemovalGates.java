@@ -110,8 +110,8 @@ public final class RemovalGates {
         return ClusterSentences.describeOtherClusters(cluster)
                 .map(conflict -> fail(conflict))
                 .or(() -> StopGates.checkMemberList(cluster))
-                .orElseGet(() -> pass(
-                        "Cluster " + cluster.members().orElseThrow().clusterId().hex() + " has a quorum."));
+                .orElseGet(() ->
+                        pass("Cluster " + cluster.clusterId().orElseThrow().hex() + " has a quorum."));
     }
 
     private static GateResult memberIdentified(RemovalContext context) {

@@ -100,7 +100,7 @@ public record DataInspector(
 
     /** Returns the record of the rebuild that has created a cluster, which must have a quorum. */
     public Optional<RebuildRecord> readRecord(ClusterView target) throws EtcdException {
-        String clusterId = target.members().orElseThrow().clusterId().hex();
+        String clusterId = target.clusterId().orElseThrow().hex();
         return connections
                 .get(target.servingEndpoints().get(0))
                 .get(keys.rebuild(), CALL_TIMEOUT)

@@ -38,8 +38,7 @@ public final class LocalIdentity {
     private Optional<LocalNode> toNode(HostIdentity identity, ClusterView view) {
         return identity.id()
                 .flatMap(view::find)
-                .map(member ->
-                        new LocalNode(view.members().orElseThrow().clusterId(), member.id(), member.name(), host));
+                .map(member -> new LocalNode(view.clusterId().orElseThrow(), member.id(), member.name(), host));
     }
 
     /** Returns etcd's current settings, or empty if they are unavailable. */

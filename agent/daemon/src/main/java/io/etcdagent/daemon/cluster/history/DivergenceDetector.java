@@ -12,7 +12,6 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.KvHash;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Loop;
@@ -159,7 +158,7 @@ public final class DivergenceDetector implements AutoCloseable {
     /** Returns the findings about the current cluster and members. A replacement or a rebuild changes the ID. */
     private static List<Finding> applicableFindings(Verdict verdict, ClusterView view) {
         return verdict.findings().stream()
-                .filter(finding -> verdict.cluster().equals(view.members().map(MemberList::clusterId)))
+                .filter(finding -> verdict.cluster().equals(view.clusterId()))
                 .filter(finding -> finding.suspects(view).stream()
                         .allMatch(id -> view.find(id).isPresent()))
                 .toList();
@@ -210,7 +209,7 @@ public final class DivergenceDetector implements AutoCloseable {
         findings.removeIf(finding -> compared.containsAll(finding.suspects(view)));
         findings.addAll(judge(groups, compared, view));
         log.info("Compared the members' data: {}", groups.size() == 1 ? "it is the same" : "it differs");
-        ClusterId cluster = view.members().orElseThrow().clusterId();
+        ClusterId cluster = view.clusterId().orElseThrow();
         if (!findings.equals(verdict.findings())) {
             List<Finding> proven = findings.stream()
                     .filter(finding -> finding.symptom() == Symptom.DIVERGED)

@@ -159,7 +159,7 @@ public final class ClusterAccess {
     }
 
     private Optional<ClusterId> clusterId() {
-        return latestView().members().map(MemberList::clusterId);
+        return latestView().clusterId();
     }
 
     private List<EtcdConnection> connectionsLocalLast() {

@@ -187,7 +187,7 @@ public final class OtherClusterDetector implements AutoCloseable {
 
     /** Returns the view with any other live clusters added. Makes no requests unless another cluster is suspected. */
     public ClusterView annotate(ClusterView view) {
-        Optional<ClusterId> clusterId = view.members().map(MemberList::clusterId);
+        Optional<ClusterId> clusterId = view.clusterId();
         Set<URI> urls = new TreeSet<>(suspectEndpoints);
         for (MemberObservation observation : view.observations()) {
             // If voters serve reads but the list is unconfirmed, they returned different lists.

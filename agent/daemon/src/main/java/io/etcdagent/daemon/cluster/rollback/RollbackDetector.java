@@ -299,8 +299,7 @@ public final class RollbackDetector implements AutoCloseable {
     public ClusterView recheckStartup(ClusterView view, UnitState unitState) {
         String currentInvocation = unitState.invocationId().orElse(null);
         PersistedState current = state;
-        String viewClusterId =
-                view.members().map(list -> list.clusterId().hex()).orElse(null);
+        String viewClusterId = view.clusterId().map(ClusterId::hex).orElse(null);
         if (currentInvocation == null
                 || currentInvocation.equals(current.invocationId())
                 || currentInvocation.equals(recheckedInvocationId)

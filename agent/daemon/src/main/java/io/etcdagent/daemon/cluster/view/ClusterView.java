@@ -250,6 +250,11 @@ public record ClusterView(
         return members.map(MemberList::members).orElse(List.of());
     }
 
+    /** Returns the cluster's ID, or empty if there is no member list. */
+    public Optional<ClusterId> clusterId() {
+        return members.map(MemberList::clusterId);
+    }
+
     /** Returns the status of the local member, or empty if it has not responded. */
     public Optional<MemberStatus> localStatus() {
         return localId.flatMap(this::status);

@@ -268,7 +268,7 @@ record DiskEvidence(
                         .filter(data -> data.isForeignTo(evidence.cluster()))
                         .map(data -> "The WAL belongs to cluster "
                                 + data.cluster().orElseThrow() + ", but the responding members belong to cluster "
-                                + evidence.cluster().members().orElseThrow().clusterId() + "."));
+                                + evidence.cluster().clusterId().orElseThrow() + "."));
     }
 
     /** Met if the local data belongs to another cluster while the recorded cluster has a quorum without this member. */

@@ -387,7 +387,7 @@ record Evidence(
                 ? ConditionResult.unmet("The member list is not confirmed by a quorum.")
                 : ConditionResult.met(Member.labels(servingVoters)
                         + " form the quorum of cluster "
-                        + cluster().members().orElseThrow().clusterId().hex() + ".");
+                        + cluster().clusterId().orElseThrow().hex() + ".");
     }
 
     ConditionResult noQuorum() {

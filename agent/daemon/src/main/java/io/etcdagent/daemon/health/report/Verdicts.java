@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Rank;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
@@ -68,7 +69,7 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
     public MembersView members(HealthObservation observation, Duration age) {
         ClusterView view = observation.cluster();
         return new MembersView(
-                view.members().map(list -> list.clusterId().hex()).orElse(null),
+                view.clusterId().map(ClusterId::hex).orElse(null),
                 members(view),
                 view.members().isEmpty() || view.isListUnconfirmed() || isStale(view, age),
                 view.listAge().plus(age).toMillis(),
@@ -88,7 +89,7 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
         boolean available = view.quorum() == Quorum.SERVING;
         Verdict verdictIfAvailable = concerns.cluster().isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new ClusterHealth(
-                view.members().map(list -> list.clusterId().hex()).orElse(null),
+                view.clusterId().map(ClusterId::hex).orElse(null),
                 available || view.replacementCluster().isPresent() ? verdictIfAvailable : verdictWithoutResponse(view),
                 messages(concerns.cluster()),
                 available ? view.failureTolerance() : null);

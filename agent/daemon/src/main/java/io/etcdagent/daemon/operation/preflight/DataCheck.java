@@ -364,7 +364,7 @@ public final class DataCheck {
         // Without readable metadata, etcd exits harmlessly.
         LocalData local = LocalData.read(directory);
         if (local.isForeignTo(cluster)) {
-            ClusterId expected = cluster.members().orElseThrow().clusterId();
+            ClusterId expected = cluster.clusterId().orElseThrow();
             return List.of(wrongOwner(
                     directory,
                     "cluster " + local.cluster().orElseThrow().hex() + ", but this node belongs to cluster "

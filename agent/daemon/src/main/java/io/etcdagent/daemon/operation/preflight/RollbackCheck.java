@@ -11,7 +11,6 @@ import io.etcdagent.daemon.cluster.view.Rollback;
 import io.etcdagent.daemon.cluster.view.StateFile;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.Step;
@@ -72,7 +71,7 @@ final class RollbackCheck {
         if (member == null || data.isForeignTo(cluster)) {
             return List.of();
         }
-        Saved saved = load(data.cluster().or(() -> cluster.members().map(MemberList::clusterId)), member);
+        Saved saved = load(data.cluster().or(() -> cluster.clusterId()), member);
         boolean reported = cluster.rolledBackMembers().containsKey(member) || saved.reported();
         Marks marks = cluster.marks().merge(saved.marks());
         Optional<Mark> end = Optional.empty();
