@@ -43,7 +43,7 @@ final class DataComparison {
     static ComparisonResult compare(MemberId member, ClusterView cluster, EtcdConnections connections) {
         Optional<MemberObservation> local = cluster.observation(member).filter(MemberObservation::isHealthy);
         Optional<MemberObservation> peer = cluster.observations().stream()
-                .filter(observation -> !observation.member().id().equals(member)
+                .filter(observation -> !observation.id().equals(member)
                         && !observation.member().learner()
                         && cluster.isHealthy(observation.member()))
                 .min(Comparator.comparing(MemberObservation::isLeader));

@@ -73,7 +73,7 @@ public record MemberRemoval(OperationServices services) {
         if (leader.isPresent() && successor.isPresent()) {
             services.connections()
                     .get(leader.get().endpoint().orElseThrow())
-                    .moveLeader(successor.get().member().id(), CALL_TIMEOUT);
+                    .moveLeader(successor.get().id(), CALL_TIMEOUT);
             run.reportProgress(
                     "leadership transferred to " + successor.get().member().label());
         }

@@ -290,7 +290,7 @@ public final class RebuildCheck {
     private Stream<Peer> listedPeers(ClusterView cluster) {
         MemberId localId = cluster.localId().orElse(null);
         return cluster.observations().stream()
-                .filter(peer -> !peer.member().id().equals(localId))
+                .filter(peer -> !peer.id().equals(localId))
                 .map(peer -> new Peer(
                         peer.member().label(),
                         peer.member().hostName(),

@@ -184,8 +184,7 @@ public final class ClearAlarmOperation extends Operation {
     private static List<MemberObservation> votersLeaderLast(ClusterView cluster) {
         return cluster.observations().stream()
                 .filter(observation -> !observation.member().learner())
-                .sorted(Comparator.comparing(MemberObservation::isLeader)
-                        .thenComparing(observation -> observation.member().id()))
+                .sorted(Comparator.comparing(MemberObservation::isLeader).thenComparing(MemberObservation::id))
                 .toList();
     }
 
@@ -238,7 +237,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     private GateView checkDiskSpace(MemberObservation member, ClusterView cluster) {
-        MemberId id = member.member().id();
+        MemberId id = member.id();
         boolean isLocal = cluster.isLocal(member.member());
         return DiskSpaceGate.checkForAlarmClearing(
                 member,
@@ -308,14 +307,13 @@ public final class ClearAlarmOperation extends Operation {
         while (true) {
             // Recompute the order for each member, because the leader may change.
             Optional<MemberObservation> next = votersLeaderLast(recheckGates()).stream()
-                    .filter(observation ->
-                            !visited.contains(observation.member().id()))
+                    .filter(observation -> !visited.contains(observation.id()))
                     .findFirst();
             if (next.isEmpty()) {
                 return;
             }
             defragment(next.get());
-            visited.add(next.get().member().id());
+            visited.add(next.get().id());
         }
     }
 
@@ -333,8 +331,7 @@ public final class ClearAlarmOperation extends Operation {
             boolean sendingSnapshot = !awaitNoSnapshot(member, label, status.fullScanTimeout());
             // Waiting can take minutes, during which another member may have failed.
             ClusterView cluster = recheckGates();
-            MemberObservation compactedMember = cluster.observation(
-                            observation.member().id())
+            MemberObservation compactedMember = cluster.observation(observation.id())
                     .orElseThrow(() ->
                             retryableFailure(noticeWithCount(label + " was removed from the cluster."), List.of()));
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);

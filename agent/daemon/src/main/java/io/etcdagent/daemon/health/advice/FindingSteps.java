@@ -318,8 +318,7 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
     private Optional<Step> moveLeader(String aim) {
         // etcdctl needs the leader's endpoint, even if that member is too slow to count as serving.
         List<URI> leader = cluster.observations().stream()
-                .filter(member -> member.isLeader()
-                        && finding.suspects(cluster).contains(member.member().id()))
+                .filter(member -> member.isLeader() && finding.suspects(cluster).contains(member.id()))
                 .flatMap(member -> member.endpoint().stream())
                 .toList();
         // A slow leader can lose an election before the command is run. etcdctl then tries the other endpoints.

@@ -359,8 +359,7 @@ record DiskEvidence(
 
     private static Optional<String> compareWithPeers(Evidence evidence, long localCommit) {
         return evidence.cluster().observations().stream()
-                .filter(peer ->
-                        !evidence.isLocal(peer.member().id()) && peer.status().isPresent())
+                .filter(peer -> !evidence.isLocal(peer.id()) && peer.status().isPresent())
                 .max(Comparator.comparingLong(DiskEvidence::commitIndex))
                 .map(peer -> peer.member().label() + " has commit index " + toUnsignedString(commitIndex(peer))
                         + (Long.compareUnsigned(commitIndex(peer), localCommit) < 0
