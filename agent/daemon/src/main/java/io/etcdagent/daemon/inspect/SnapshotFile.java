@@ -18,11 +18,8 @@ import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.Consumer;
 
 /**
@@ -97,10 +94,7 @@ public final class SnapshotFile {
             Duration idleTimeout,
             Consumer<TransferProgress> onProgress)
             throws EtcdException, IOException, SnapshotException {
-        try (FileChannel channel = SafeFiles.open(
-                partFile,
-                Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
+        try (FileChannel channel = SafeFiles.createPrivateFile(partFile)) {
             WriteBehind writer = new WriteBehind(channel, () -> channel.force(true), time);
             Download download = new Download(writer, onProgress);
             member.snapshot(download, timeout, idleTimeout);

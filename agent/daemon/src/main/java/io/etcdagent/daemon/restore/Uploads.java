@@ -21,12 +21,9 @@ import java.nio.channels.FileChannel;
 import java.nio.file.FileStore;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -97,10 +94,7 @@ public final class Uploads {
         FileStore disk = Files.getFileStore(directory);
         requireSpace(disk.getUsableSpace(), bytes);
         Deadline deadline = time.after(TIMEOUT);
-        try (FileChannel channel = SafeFiles.open(
-                file,
-                Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
+        try (FileChannel channel = SafeFiles.createPrivateFile(file)) {
             WriteBehind output = new WriteBehind(channel, () -> channel.force(false), time);
             byte[] buffer = new byte[BUFFER_BYTES];
             long written = 0;

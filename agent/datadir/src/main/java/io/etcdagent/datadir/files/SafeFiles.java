@@ -20,6 +20,7 @@ import java.nio.file.attribute.BasicFileAttributeView;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.FileTime;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -119,6 +120,14 @@ public final class SafeFiles {
             return FileChannel.open(file, allOptions, attributes);
         };
         return options.contains(StandardOpenOption.WRITE) ? onEntry(path, open) : onTarget(path, open);
+    }
+
+    /** Creates a file that only its owner can read, and opens it for writing. Fails if the file exists. */
+    public static FileChannel createPrivateFile(Path path) throws IOException {
+        return open(
+                path,
+                Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
+                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
     }
 
     public static InputStream newInputStream(Path path, LinkOption... options) throws IOException {
