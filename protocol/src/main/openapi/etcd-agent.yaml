@@ -391,17 +391,6 @@ paths:
         default: { $ref: "#/components/responses/Problem" }
 
   /v1/rollouts:
-    get:
-      operationId: rollouts
-      x-role: observe
-      summary: List the last 10 rollouts
-      responses:
-        "200":
-          description: The rollouts, latest first.
-          content:
-            application/json:
-              schema: { $ref: "#/components/schemas/RolloutsView" }
-        default: { $ref: "#/components/responses/Problem" }
     post:
       operationId: startRollout
       x-role: operate
@@ -1913,15 +1902,6 @@ components:
         pausedBy: { type: string, description: The caller. Absent if the rollout was paused automatically. }
         reason: { type: string }
         since: { type: string, format: date-time }
-
-    RolloutsView:
-      type: object
-      required: [rollouts]
-      properties:
-        rollouts:
-          type: array
-          description: The last 10 rollouts, latest first.
-          items: { $ref: "#/components/schemas/RolloutView" }
 
     RolloutView:
       type: object

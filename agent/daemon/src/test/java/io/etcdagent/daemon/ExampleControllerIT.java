@@ -11,6 +11,8 @@ import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.client.AgentException;
+import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.testkit.AgentsSetup;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.TestAgent;
@@ -235,10 +237,7 @@ final class ExampleControllerIT {
 
     @Test
     void run_pausedRolloutInFirstCluster_skipsSecond() throws Exception {
-        String id = second.get(0).client().rollouts().rollouts().stream()
-                .findFirst()
-                .map(RolloutView::id)
-                .orElse("");
+        String id = latestRolloutId(second.get(0));
         first.get(0).startRollout(RolloutRequest.of(RolloutKind.RESTART).withReason("manual rollout"));
         first.get(0).client().pauseRollout(new RolloutChangeRequest(null, "change freeze"));
         ProcessResult result = awaitExit(startController("run-2", operator, authority.ca()), "run-2");
@@ -246,13 +245,18 @@ final class ExampleControllerIT {
 
         assertEquals(3, result.status(), result.out() + result.err());
         assertTrue(result.out().contains("conflict: restart "), result.out());
-        assertEquals(
-                id,
-                second.get(0).client().rollouts().rollouts().stream()
-                        .findFirst()
-                        .map(RolloutView::id)
-                        .orElse(""));
+        assertEquals(id, latestRolloutId(second.get(0)));
         first.awaitIdle();
+    }
+
+    /** Returns an empty string if the cluster has had no rollout. */
+    private static String latestRolloutId(TestAgent agent) throws AgentException {
+        try {
+            return agent.client().rollout().id();
+        } catch (AgentProblemException e) {
+            assertEquals(404, e.problem().status());
+            return "";
+        }
     }
 
     @Test

@@ -103,7 +103,6 @@ final class InvalidValuesIT {
                 assertThrows(AgentProblemException.class, agent.client()::rollout)
                         .problem()
                         .status());
-        assertEquals(List.of(), agent.client().rollouts().rollouts());
 
         runAndAwaitHealthy(command);
     }

@@ -21,7 +21,6 @@ import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.json.MalformedMessageException;
@@ -172,11 +171,6 @@ public final class AgentClient {
     /** Returns one of the last ten rollouts. */
     public RolloutView rollout(String id) throws AgentException {
         return get(Routes.rollout(id), RolloutView.class);
-    }
-
-    /** Returns the last ten rollouts. */
-    public RolloutsView rollouts() throws AgentException {
-        return get(Routes.ROLLOUTS, RolloutsView.class);
     }
 
     /** Pauses the rollout. If a member is already down, its operation completes first. */

@@ -41,7 +41,6 @@ import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.UnlockRequest;
 import java.io.InputStream;
 import java.util.List;
@@ -199,9 +198,6 @@ public record AgentApi(
         /** Starts or plans a rollout and returns immediately. See {@link Operations#start} for the key. */
         RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller)
                 throws ApiException;
-
-        /** Returns the last ten rollouts, latest first. */
-        RolloutsView rollouts() throws ApiException;
 
         /** Returns the active rollout, or the most recent one. */
         RolloutView rollout() throws ApiException;

@@ -103,7 +103,6 @@ public final class AgentRoutes {
                 events(OPERATION + Routes.EVENTS, this::operationEvents),
                 mutating(Method.DELETE, OPERATION, request -> agent.operations().cancel(request.pathVariable("id"))),
                 new Route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout),
-                get(Routes.ROLLOUTS, request -> agent.rollouts().rollouts()),
                 get(Routes.ROLLOUT, request -> agent.rollouts().rollout()),
                 changeRollout(Routes.PAUSE_ROLLOUT, RolloutState.PAUSED),
                 changeRollout(Routes.RESUME_ROLLOUT, RolloutState.RUNNING),

@@ -14,13 +14,11 @@ import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutsView;
-import io.etcdagent.protocol.Routes;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 
-/** Starts, changes, lists and streams rollouts. */
+/** Starts, changes, reads and streams rollouts. */
 final class RolloutsApi implements AgentApi.Rollouts {
 
     private final Rollouts rollouts;
@@ -59,15 +57,6 @@ final class RolloutsApi implements AgentApi.Rollouts {
     }
 
     @Override
-    public RolloutsView rollouts() throws ApiException {
-        try {
-            return new RolloutsView(rollouts.history());
-        } catch (CoordinationException e) {
-            throw toApiException(e);
-        }
-    }
-
-    @Override
     public RolloutView rollout() throws ApiException {
         try {
             return rollouts.read()
@@ -82,8 +71,7 @@ final class RolloutsApi implements AgentApi.Rollouts {
     public RolloutView rollout(String id) throws ApiException {
         try {
             return rollouts.read(id)
-                    .orElseThrow(() -> ProblemType.NOT_FOUND.toException(
-                            "Unknown rollout. To list the recent rollouts, use GET " + Routes.ROLLOUTS + "."));
+                    .orElseThrow(() -> ProblemType.NOT_FOUND.toException("Unknown rollout. The last ten are kept."));
         } catch (CoordinationException e) {
             throw toApiException(e);
         }

@@ -242,12 +242,6 @@ public final class Rollouts implements AutoCloseable {
                 .poll(deadline, this::lastError, error -> error.isEmpty() || formatError != null, error -> loop.wake());
     }
 
-    /** Reads the recent rollouts from etcd, latest first. */
-    public List<RolloutView> history() throws CoordinationException {
-        Optional<MemberId> leader = store.leader();
-        return store.history().stream().map(rollout -> rollout.view(leader)).toList();
-    }
-
     /** Returns the rollouts that this host has seen, without asking etcd. */
     public List<HistoryEntry> requests() {
         return localHistory.entries();

@@ -26,7 +26,6 @@ import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
-import io.etcdagent.protocol.RolloutsView;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.Verdict;
 import java.util.List;
@@ -192,11 +191,6 @@ public final class FakeAgentApi
     @Override
     public RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller) {
         return Samples.rollout(RolloutState.RUNNING);
-    }
-
-    @Override
-    public RolloutsView rollouts() {
-        return new RolloutsView(List.of(Samples.rollout(RolloutState.RUNNING)));
     }
 
     @Override

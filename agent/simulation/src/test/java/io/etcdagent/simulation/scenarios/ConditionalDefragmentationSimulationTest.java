@@ -8,16 +8,17 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
-import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.simulation.host.SimulatedAgent;
 import io.etcdagent.simulation.host.SimulatedDisk;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
@@ -70,10 +71,12 @@ class ConditionalDefragmentationSimulationTest {
                 .count();
     }
 
-    private static List<RolloutState> rollouts(RepairFixture fixture) throws Exception {
-        SimulatedHost host = fixture.hosts.get(0);
-        Rollouts rollouts = host.agent().orElseThrow().rollouts();
-        return host.call(api -> assertDoesNotThrow(rollouts::history)).orElseThrow().stream()
+    /** Returns the states of the rollouts that are stored in etcd, latest first. */
+    private static List<RolloutState> rollouts(RepairFixture fixture) {
+        return fixture.etcd.committedKeys(SimulatedAgent.KEYS.rollouts()).stream()
+                .filter(key -> !key.key().equals(SimulatedAgent.KEYS.currentRollout()))
+                .map(AgentSimulationTest::parseRollout)
+                .sorted(Comparator.comparing(RolloutView::id).reversed())
                 .map(RolloutView::state)
                 .toList();
     }

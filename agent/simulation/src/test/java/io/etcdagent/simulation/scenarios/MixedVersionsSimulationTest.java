@@ -14,6 +14,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.LeaseId;
+import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
@@ -95,10 +96,12 @@ class MixedVersionsSimulationTest {
         }
 
         private void startRollout(SimulatedHost host) throws Exception {
-            call(
-                    host,
-                    api -> api.rollouts()
-                            .startRollout(RolloutRequest.of(RolloutKind.RESTART), Optional.empty(), OPERATOR));
+            startRollout(host, Optional.empty());
+        }
+
+        private RolloutView startRollout(SimulatedHost host, Optional<IdempotencyKey> key) throws Exception {
+            return call(
+                    host, api -> api.rollouts().startRollout(RolloutRequest.of(RolloutKind.RESTART), key, OPERATOR));
         }
 
         private void changeRollout(SimulatedHost host, RolloutState state) throws Exception {
@@ -190,7 +193,8 @@ class MixedVersionsSimulationTest {
                     cluster.hosts.stream().filter(host -> !host.equals(newer)).toList();
             cluster.install(newer, KEYS.rollouts());
             LeaseId lease = cluster.client.grantLease(Duration.ofHours(1), TIMEOUT);
-            cluster.startRollout(older.get(0));
+            Optional<IdempotencyKey> key = Optional.of(new IdempotencyKey("k1", "0".repeat(64)));
+            String id = cluster.startRollout(older.get(0), key).id();
             cluster.client.commit(Transaction.begin().put(KEYS.restartLockKey(lease), "", lease), TIMEOUT);
             // If the first step got the lock before the client, it finishes, and the second step waits instead.
             cluster.fixture.settle();
@@ -205,11 +209,7 @@ class MixedVersionsSimulationTest {
             cluster.fixture.settle();
 
             assertEquals(before, cluster.invocationIds());
-            assertEquals(
-                    1,
-                    call(older.get(0), api -> api.rollouts().rollouts())
-                            .rollouts()
-                            .size());
+            assertEquals(id, cluster.startRollout(older.get(0), key).id(), "an older agent recognizes a retry");
             older.forEach(host -> cluster.install(host, KEYS.rollouts()));
             cluster.changeRollout(newer, RolloutState.RUNNING);
             cluster.fixture.settle();

@@ -117,10 +117,7 @@ class StopSimulationTest {
 
             crashAfterStop(fixture, host, state, () -> host.startRollout(List.of(host)));
 
-            Rollouts rollouts = host.agent().orElseThrow().rollouts();
-            RolloutView rollout = host.call(api -> assertDoesNotThrow(rollouts::history))
-                    .orElseThrow()
-                    .get(0);
+            RolloutView rollout = host.call(api -> api.rollouts().rollout()).orElseThrow();
             assertFalse(rollout.toString().contains("was restarted"), rollout::toString);
             assertPortIsBlamed(fixture.lastOperation(host));
         });
