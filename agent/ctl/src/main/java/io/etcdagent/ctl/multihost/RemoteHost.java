@@ -72,7 +72,6 @@ final class RemoteHost implements Host {
 
     @Override
     public OperationView submit(OperationRequest request) throws HostException, InterruptedException {
-
         try {
             return runner.submitPatiently(request, TIMEOUT);
         } catch (AgentException | CommandException e) {
@@ -82,7 +81,6 @@ final class RemoteHost implements Host {
 
     @Override
     public OperationView await(OperationView operation) throws HostException, InterruptedException {
-
         try {
             return runner.followBriefly(operation, TIMEOUT);
         } catch (AgentException | CommandException e) {

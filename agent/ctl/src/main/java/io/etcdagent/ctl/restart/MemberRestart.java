@@ -48,7 +48,6 @@ public record MemberRestart(RestartTask task, Agent agent, Machine machine, Cons
 
     /** Returns {@link ExitCode#OK} if the member is healthy again, or the host is about to reboot. */
     public ExitCode run() throws CommandException, InterruptedException {
-
         OperationView stop = new Turn(console)
                 .take(agent, List.of(task.dryRun(), task.request(task.stopKind())))
                 .orElse(null);

@@ -83,7 +83,6 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     private final Time time;
 
     HealthApi(HealthReports reports, AgentRegistry registry, OperationServices services, Time time) {
-
         this.monitor = reports.cluster().health();
         this.reports = reports;
         this.preflight = reports.localChecks().preflight();

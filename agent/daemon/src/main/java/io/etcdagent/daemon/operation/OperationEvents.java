@@ -213,7 +213,6 @@ public final class OperationEvents implements MemberStart.ProgressListener {
     }
 
     public synchronized void complete(OperationResult result) {
-
         complete(view.phase(), result);
     }
 

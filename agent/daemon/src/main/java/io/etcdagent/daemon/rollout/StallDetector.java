@@ -28,7 +28,6 @@ final class StallDetector {
     private @Nullable StepState lastState;
 
     StallDetector(Time time) {
-
         this.time = time;
         this.deadline = time.after(STALL_TIMEOUT);
     }

@@ -114,7 +114,6 @@ public final class DisruptionRecord {
     public record StoredDisruption(Disruption disruption, long token, long modRevision) {
 
         public DisruptionView toView() {
-
             return new DisruptionView(
                     disruption.operation(),
                     disruption.kind(),

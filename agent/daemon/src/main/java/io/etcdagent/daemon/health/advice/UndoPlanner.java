@@ -266,7 +266,6 @@ final class UndoPlanner extends Rows {
 
     /** Returns the step with which etcd picks up the former settings, if it needs one. */
     private Optional<Step> applyStep(String when) {
-
         if (isDown()) {
             // Its own gates judge the start, once the change is undone.
             return Optional.of(

@@ -173,7 +173,6 @@ record Evidence(
 
     /** Replaces the placeholders in a catalog text with the values for this node. Paths are shell-quoted. */
     String expand(String template) {
-
         return template.replace("{member}", localLabel())
                 .replace("{original}", identity().original().map(Member::label).orElse("another member"))
                 .replace("{unit}", node.unitName())

@@ -101,7 +101,6 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     SystemdUnit(UnitName unit, UnitName timer, Systemctl systemctl, Journalctl journalctl, Path controlGroups) {
-
         this.unit = unit;
         this.systemctl = systemctl;
         this.journalctl = journalctl;
