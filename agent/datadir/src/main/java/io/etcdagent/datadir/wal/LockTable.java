@@ -2,6 +2,7 @@ package io.etcdagent.datadir.wal;
 
 import java.io.BufferedReader;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -71,7 +72,8 @@ public final class LockTable {
         long major = (device >>> 8 & 0xfff) | (device >>> 32 & ~0xfffL);
         long minor = (device & 0xff) | (device >>> 12 & ~0xffL);
         String name = major + ":" + minor;
-        try (Stream<String> lines = Files.lines(inFileSystemOf(file, mounts))) {
+        // The name of a mount point can have any bytes.
+        try (Stream<String> lines = Files.lines(inFileSystemOf(file, mounts), StandardCharsets.ISO_8859_1)) {
             return lines.anyMatch(line -> line.split(" ", 4)[2].equals(name)) ? Optional.of(name) : Optional.empty();
         }
     }

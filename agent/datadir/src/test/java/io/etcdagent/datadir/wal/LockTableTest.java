@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
@@ -27,7 +28,8 @@ final class LockTableTest {
                 directory.resolve("locks"),
                 "1: POSIX  ADVISORY  READ 77 00:1a:1 0 EOF\n2: " + kind + " ADVISORY  " + access + " -1 " + device + ":"
                         + inode + " 0 EOF\n2: -> POSIX  ADVISORY  WRITE 9 fe:01:2 0 EOF\n");
-        LockTable locks = new LockTable(table, Files.writeString(directory.resolve("mounts"), mounts));
+        LockTable locks = new LockTable(
+                table, Files.writeString(directory.resolve("mounts"), mounts, StandardCharsets.ISO_8859_1));
         assertEquals(!locks.isLocked(file), locks.isUnlocked(file));
         return locks.isLocked(file);
     }
@@ -43,6 +45,13 @@ final class LockTableTest {
         assertTrue(
                 isLocked("FLOCK ", "WRITE", "77:77", ""),
                 "only the inode is compared if the device is not in mountinfo");
+    }
+
+    @Test
+    void isLocked_mountPointNameIsNotUtf8_isKnown() throws IOException {
+        String mounts = "28 1 77:77 / /mnt/caf\u00e9 rw - vfat /dev/sdb1 rw\n";
+        assertTrue(isLocked("FLOCK ", "WRITE", "fe:01", mounts));
+        assertFalse(isLocked("FLOCK ", "READ ", "fe:01", mounts));
     }
 
     @Test
