@@ -174,22 +174,24 @@ public record AgentApi(
          * @param key the idempotency key. Repeating a request with the same key returns the same operation, even after
          *     an agent restart. Reusing the key for a different request fails
          */
-        OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller) throws ApiException;
+        OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller)
+                throws ApiException, RequestRefusedException;
 
         /** Returns the recent operations on this node, latest first. */
         List<OperationView> operations();
 
-        OperationView operation(String id) throws ApiException;
+        OperationView operation(String id) throws RequestRefusedException;
 
         /** Cancels an operation. Fails if the operation has already started to stop etcd. */
-        OperationView cancel(String id) throws ApiException;
+        OperationView cancel(String id) throws RequestRefusedException;
 
         /**
          * Sends all retained events to the subscriber, followed by new events until the operation finishes.
          *
          * @return an action that unsubscribes
          */
-        Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber) throws ApiException;
+        Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber)
+                throws RequestRefusedException;
     }
 
     /** Manages cluster-wide rollouts. */
@@ -197,7 +199,7 @@ public record AgentApi(
 
         /** Starts or plans a rollout and returns immediately. See {@link Operations#start} for the key. */
         RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller)
-                throws ApiException;
+                throws RequestRefusedException;
 
         /** Returns the active rollout, or the most recent one. */
         RolloutView rollout() throws ApiException;
@@ -211,7 +213,7 @@ public record AgentApi(
          * @param targetState {@code PAUSED}, {@code RUNNING} or {@code ABORTED}
          */
         RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller)
-                throws ApiException;
+                throws RequestRefusedException;
 
         /**
          * Sends the current rollout and each change to the subscriber, until the rollout finishes or is paused.

@@ -6,7 +6,6 @@ import io.etcdagent.daemon.api.http.Request;
 import io.etcdagent.daemon.api.http.RequestBody;
 import io.etcdagent.daemon.api.http.Response;
 import io.etcdagent.daemon.api.http.Role;
-import io.etcdagent.daemon.api.http.Router.Endpoint;
 import io.etcdagent.daemon.api.http.Router.Method;
 import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.daemon.inspect.DataReader.HistoryQuery;
@@ -74,7 +73,7 @@ public final class AgentRoutes {
 
     public List<Route> routes() {
         return List.of(
-                new Route(Method.GET, Routes.HEALTH, Role.OBSERVE, Routes.JSON, this::health),
+                route(Method.GET, Routes.HEALTH, Role.OBSERVE, Routes.JSON, this::health),
                 text("/livez", TEXT, request -> "ok\n"),
                 text("/readyz", TEXT, request -> readiness()),
                 metrics(agent.metrics()),
@@ -95,14 +94,14 @@ public final class AgentRoutes {
                                 .decide(
                                         RequestParser.read(request, GuardRequest.class),
                                         request.caller().requester())),
-                new Route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
+                route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
                 get(
                         Routes.OPERATIONS,
                         request -> new OperationsView(agent.operations().operations())),
                 get(OPERATION, request -> agent.operations().operation(request.pathVariable("id"))),
                 events(OPERATION + Routes.EVENTS, this::operationEvents),
                 mutating(Method.DELETE, OPERATION, request -> agent.operations().cancel(request.pathVariable("id"))),
-                new Route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout),
+                route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout),
                 get(Routes.ROLLOUT, request -> agent.rollouts().rollout()),
                 changeRollout(Routes.PAUSE_ROLLOUT, RolloutState.PAUSED),
                 changeRollout(Routes.RESUME_ROLLOUT, RolloutState.RUNNING),
@@ -113,8 +112,8 @@ public final class AgentRoutes {
                 // The first matching route wins, so the route by ID must follow that of the current rollout.
                 get(ROLLOUT_BY_ID, request -> agent.rollouts().rollout(request.pathVariable("id"))),
                 get(Routes.BACKUPS, request -> agent.backups().get()),
-                new Route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
-                new Route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
+                route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
+                route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, Routes.JSON_LINES, AgentRoutes::keys),
                 data(Routes.KEYS + "/{key}", Routes.JSON, AgentRoutes::key),
@@ -129,23 +128,53 @@ public final class AgentRoutes {
         return text(Routes.METRICS, METRICS_TEXT, request -> page.get());
     }
 
-    /** Computes a non-streaming response body, or the query for a streaming one. */
+    /** Computes a response, its body, or the query for a streaming body. */
     @FunctionalInterface
     private interface Handler<T> {
-        T handle(Request request) throws ApiException;
+        T handle(Request request) throws ApiException, RequestRefusedException;
+    }
+
+    @FunctionalInterface
+    private interface ServiceCall<T> {
+        T run() throws ApiException, RequestRefusedException;
+    }
+
+    /** Calls a service, and turns its refusal into a problem. */
+    private static <T> T call(ServiceCall<T> call) throws ApiException {
+        try {
+            return call.run();
+        } catch (RequestRefusedException e) {
+            throw toApiException(e);
+        }
+    }
+
+    /** Returns the problem that a client receives for a refusal. */
+    public static ApiException toApiException(RequestRefusedException e) {
+        ProblemType type = switch (e.reason()) {
+            case GATE -> ProblemType.REFUSED_BY_GATE;
+            case CONFLICT -> ProblemType.CONFLICT;
+            case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED;
+            case UNSUPPORTED -> ProblemType.BAD_REQUEST;
+            case NOT_READY -> ProblemType.NOT_READY;
+            case NOT_FOUND -> ProblemType.NOT_FOUND;
+        };
+        return new ApiException(type.toProblem(e.notice(), e.failedGates(), e.conflict()));
+    }
+
+    private static Route route(Method method, String path, Role role, String mediaType, Handler<Response> handler) {
+        return new Route(method, path, role, mediaType, request -> call(() -> handler.handle(request)));
     }
 
     private Route get(String path, Handler<Record> handler) {
-        return new Route(
-                Method.GET, path, Role.OBSERVE, Routes.JSON, request -> document(200, handler.handle(request)));
+        return route(Method.GET, path, Role.OBSERVE, Routes.JSON, request -> document(200, handler.handle(request)));
     }
 
     private Route mutating(Method method, String path, Handler<Record> handler) {
-        return new Route(method, path, Role.OPERATE, Routes.JSON, request -> document(200, handler.handle(request)));
+        return route(method, path, Role.OPERATE, Routes.JSON, request -> document(200, handler.handle(request)));
     }
 
     private static Route text(String path, String mediaType, Handler<String> handler) {
-        return new Route(
+        return route(
                 Method.GET,
                 path,
                 Role.OBSERVE,
@@ -153,12 +182,12 @@ public final class AgentRoutes {
                 request -> new Response.Document(200, mediaType, handler.handle(request)));
     }
 
-    private static Route events(String path, Endpoint endpoint) {
-        return new Route(Method.GET, path, Role.OBSERVE, Routes.JSON_LINES, endpoint);
+    private static Route events(String path, Handler<Response> handler) {
+        return route(Method.GET, path, Role.OBSERVE, Routes.JSON_LINES, handler);
     }
 
     private Route data(String path, String mediaType, Handler<Query> parser) {
-        return new Route(Method.GET, path, Role.INSPECT, mediaType, request -> {
+        return route(Method.GET, path, Role.INSPECT, mediaType, request -> {
             Query query = parser.handle(request);
             return new Response.Body(mediaType, output -> agent.data().execute(query, output));
         });
@@ -208,7 +237,7 @@ public final class AgentRoutes {
         return "ok\n";
     }
 
-    private Response startOperation(Request request) throws ApiException {
+    private Response startOperation(Request request) throws ApiException, RequestRefusedException {
         OperationRequest body = RequestParser.parseOperation(request);
         OperationView operation =
                 agent.operations().start(body, idempotencyKey(request, body, body.dryRun()), request.caller());
@@ -234,24 +263,20 @@ public final class AgentRoutes {
 
     private Response operationEvents(Request request) {
         String id = request.pathVariable("id");
-        return new Response.Events<OperationEvent>(
-                subscriber -> agent.operations().followOperation(id, LogAccess.filter(subscriber, request.caller())));
+        return new Response.Events<OperationEvent>(subscriber ->
+                call(() -> agent.operations().followOperation(id, LogAccess.filter(subscriber, request.caller()))));
     }
 
-    private Response startRollout(Request request) throws ApiException {
+    private Response startRollout(Request request) throws ApiException, RequestRefusedException {
         RolloutRequest body = RequestParser.parseRollout(request);
         RolloutView rollout =
                 agent.rollouts().startRollout(body, idempotencyKey(request, body, body.dryRun()), request.caller());
         return accepted(rollout, Routes.rollout(rollout.id()), body.dryRun());
     }
 
-    private Response startBackup(Request request) throws ApiException {
+    private Response startBackup(Request request) throws ApiException, RequestRefusedException {
         BackupRequest body = RequestParser.read(request, BackupRequest.class);
-        try {
-            return document(202, agent.backupStarter().start(body));
-        } catch (RequestRefusedException e) {
-            throw OperationsApi.toApiException(e);
-        }
+        return document(202, agent.backupStarter().start(body));
     }
 
     /** Receives a file, and responds with a stream of heartbeats. The copy is kept until that stream ends. */
@@ -260,7 +285,7 @@ public final class AgentRoutes {
         RequestParser.checkRequestId(requestId);
         RequestBody body = request.upload();
         return new Response.Body(Routes.JSON_LINES, output -> {
-            Uploads.Hold copy = receive(requestId, body);
+            Uploads.Hold copy = call(() -> agent.uploader().receive(requestId, body.length(), body));
             try {
                 output.write(new byte[] {'\n'}, 0, 1);
                 CompletableFuture<Boolean> disconnected = new CompletableFuture<>();
@@ -274,15 +299,7 @@ public final class AgentRoutes {
         });
     }
 
-    private Uploads.Hold receive(String requestId, RequestBody body) throws ApiException {
-        try {
-            return agent.uploader().receive(requestId, body.length(), body);
-        } catch (RequestRefusedException e) {
-            throw OperationsApi.toApiException(e);
-        }
-    }
-
-    private AcceptedRollback acceptRollback(Request request) throws ApiException {
+    private AcceptedRollback acceptRollback(Request request) throws ApiException, RequestRefusedException {
         AcceptRollbackRequest body = RequestParser.parseAcceptRollback(request);
         try {
             return agent.rollbackAcceptor()
@@ -292,11 +309,10 @@ public final class AgentRoutes {
                             body.acceptLoss());
         } catch (RequestRefusedException e) {
             if (!e.failedGates().isEmpty() || !e.notice().next().isEmpty()) {
-                throw OperationsApi.toApiException(e);
+                throw e;
             }
             List<NextStep> plan = agent.health().health().next();
-            throw OperationsApi.toApiException(
-                    new RequestRefusedException(e.reason(), e.notice().withNext(plan)));
+            throw new RequestRefusedException(e.reason(), e.notice().withNext(plan));
         }
     }
 

@@ -2,7 +2,6 @@ package io.etcdagent.daemon.api;
 
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
-import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Response.Subscriber;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
@@ -33,15 +32,11 @@ final class OperationsApi implements AgentApi.Operations {
 
     @Override
     public OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller)
-            throws ApiException {
-        try {
-            if (operations.findByKey(key).isEmpty()) {
-                restartCheck.refuseIfRestarting(request.kind());
-            }
-            return operations.submit(request, caller.requester(), Duration.ZERO, key);
-        } catch (RequestRefusedException e) {
-            throw toApiException(e);
+            throws ApiException, RequestRefusedException {
+        if (operations.findByKey(key).isEmpty()) {
+            restartCheck.refuseIfRestarting(request.kind());
         }
+        return operations.submit(request, caller.requester(), Duration.ZERO, key);
     }
 
     @Override
@@ -50,31 +45,19 @@ final class OperationsApi implements AgentApi.Operations {
     }
 
     @Override
-    public OperationView operation(String id) throws ApiException {
-        return events(id).view();
-    }
-
-    private OperationEvents events(String id) throws ApiException {
-        try {
-            return operations.events(id);
-        } catch (RequestRefusedException e) {
-            throw toApiException(e);
-        }
+    public OperationView operation(String id) throws RequestRefusedException {
+        return operations.events(id).view();
     }
 
     /** {@inheritDoc} Waits a few seconds for the operation to finish before returning its state. */
     @Override
-    public OperationView cancel(String id) throws ApiException {
-        try {
-            // Canceling also acknowledges a data mismatch. A mismatch is reported only after the operation can no
-            // longer be canceled, so the two cases never overlap.
-            if (!operations.acknowledge(id)) {
-                operations.cancel(id);
-            }
-        } catch (RequestRefusedException e) {
-            throw toApiException(e);
+    public OperationView cancel(String id) throws RequestRefusedException {
+        // Canceling also acknowledges a data mismatch. A mismatch is reported only after the operation can no
+        // longer be canceled, so the two cases never overlap.
+        if (!operations.acknowledge(id)) {
+            operations.cancel(id);
         }
-        OperationEvents events = events(id);
+        OperationEvents events = operations.events(id);
         CompletableFuture<Boolean> finished = new CompletableFuture<>();
         Runnable unsubscribe = events.subscribe(event -> {
             if (isFinished(event)) {
@@ -92,24 +75,13 @@ final class OperationsApi implements AgentApi.Operations {
     }
 
     @Override
-    public Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber) throws ApiException {
-        return events(id).subscribe(event -> {
+    public Runnable followOperation(String id, Subscriber<? super OperationEvent> subscriber)
+            throws RequestRefusedException {
+        return operations.events(id).subscribe(event -> {
             subscriber.onNext(event);
             if (isFinished(event)) {
                 subscriber.onComplete();
             }
         });
-    }
-
-    static ApiException toApiException(RequestRefusedException e) {
-        ProblemType type = switch (e.reason()) {
-            case GATE -> ProblemType.REFUSED_BY_GATE;
-            case CONFLICT -> ProblemType.CONFLICT;
-            case KEY_REUSED -> ProblemType.IDEMPOTENCY_KEY_REUSED;
-            case UNSUPPORTED -> ProblemType.BAD_REQUEST;
-            case NOT_READY -> ProblemType.NOT_READY;
-            case NOT_FOUND -> ProblemType.NOT_FOUND;
-        };
-        return new ApiException(type.toProblem(e.notice(), e.failedGates(), e.conflict()));
     }
 }

@@ -32,28 +32,24 @@ final class RolloutsApi implements AgentApi.Rollouts {
 
     @Override
     public RolloutView startRollout(RolloutRequest request, Optional<IdempotencyKey> key, Caller caller)
-            throws ApiException {
+            throws RequestRefusedException {
         try {
             return rollouts.submit(request, caller.requester(), key);
         } catch (RequestRefusedException e) {
             refusalListener.accept(e.failedGates());
-            throw OperationsApi.toApiException(e);
+            throw e;
         }
     }
 
     @Override
     public RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller)
-            throws ApiException {
-        try {
-            return rollouts.change(
-                    Optional.ofNullable(request.rollout()),
-                    Optional.ofNullable(request.pausedSince()),
-                    targetState,
-                    caller.requester(),
-                    RequestParser.normalizeReason(request.reason()));
-        } catch (RequestRefusedException e) {
-            throw OperationsApi.toApiException(e);
-        }
+            throws RequestRefusedException {
+        return rollouts.change(
+                Optional.ofNullable(request.rollout()),
+                Optional.ofNullable(request.pausedSince()),
+                targetState,
+                caller.requester(),
+                RequestParser.normalizeReason(request.reason()));
     }
 
     @Override

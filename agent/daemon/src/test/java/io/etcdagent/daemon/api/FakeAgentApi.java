@@ -9,6 +9,7 @@ import io.etcdagent.daemon.inspect.ClientDisconnectedException;
 import io.etcdagent.daemon.inspect.DataReader.Query;
 import io.etcdagent.daemon.inspect.Output;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
+import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -160,18 +161,19 @@ public final class FakeAgentApi
     }
 
     @Override
-    public OperationView operation(String id) throws ApiException {
+    public OperationView operation(String id) throws RequestRefusedException {
         return findOperation(id, OperationState.RUNNING);
     }
 
     @Override
-    public OperationView cancel(String id) throws ApiException {
+    public OperationView cancel(String id) throws RequestRefusedException {
         return findOperation(id, OperationState.CANCELED);
     }
 
-    private static OperationView findOperation(String id, OperationState state) throws ApiException {
+    private static OperationView findOperation(String id, OperationState state) throws RequestRefusedException {
         if (!id.equals(Samples.OPERATION_ID)) {
-            throw ProblemType.NOT_FOUND.toException("Unknown operation " + id + '.');
+            throw new RequestRefusedException(
+                    RequestRefusedException.Reason.NOT_FOUND, "Unknown operation " + id + '.');
         }
         return Samples.operation(state, "test message");
     }

@@ -2,7 +2,6 @@ package io.etcdagent.simulation.host;
 
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.GuardResponse;
@@ -68,7 +67,7 @@ public final class SimulatedGuard {
         try {
             Optional<GuardResponse> response = host.call(api -> api.guard().decide(request, "root"));
             return response.map(GuardResponse::decision).orElse(Decision.WAIT);
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             throw new IllegalStateException(e);
         }
     }

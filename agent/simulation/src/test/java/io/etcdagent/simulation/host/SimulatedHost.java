@@ -1,6 +1,7 @@
 package io.etcdagent.simulation.host;
 
 import io.etcdagent.daemon.api.AgentApi;
+import io.etcdagent.daemon.api.AgentRoutes;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
@@ -566,7 +567,7 @@ public final class SimulatedHost {
      *
      * @return empty if the agent is not running, or dies before it responds
      */
-    public <T> Optional<T> call(ApiCall<T> call) throws ApiException, RequestRefusedException {
+    public <T> Optional<T> call(ApiCall<T> call) throws ApiException {
         SimulatedAgent target = agent.orElse(null);
         if (target == null) {
             return Optional.empty();
@@ -575,8 +576,10 @@ public final class SimulatedHost {
         target.time().start("request", () -> {
             try {
                 response.complete(call.execute(target.api()));
-            } catch (ApiException | RequestRefusedException e) {
+            } catch (ApiException e) {
                 response.completeExceptionally(e);
+            } catch (RequestRefusedException e) {
+                response.completeExceptionally(AgentRoutes.toApiException(e));
             }
             if (target.isRestartRequested()) {
                 restartAgent();
@@ -586,10 +589,7 @@ public final class SimulatedHost {
         try {
             return response.isDone() ? Optional.of(response.join()) : Optional.empty();
         } catch (CompletionException e) {
-            if (e.getCause() instanceof ApiException problem) {
-                throw problem;
-            }
-            throw (RequestRefusedException) Objects.requireNonNull(e.getCause());
+            throw (ApiException) Objects.requireNonNull(e.getCause());
         }
     }
 
@@ -597,7 +597,7 @@ public final class SimulatedHost {
     public Optional<Assessment> assess() {
         try {
             return call(api -> agent.orElseThrow().assess());
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             throw new IllegalStateException("an assessment must not fail", e);
         }
     }
@@ -605,7 +605,7 @@ public final class SimulatedHost {
     public DiagnosisReport diagnosis() {
         try {
             return call(api -> api.health().diagnosis()).orElseThrow();
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             throw new IllegalStateException("a diagnosis must not fail", e);
         }
     }

@@ -7,7 +7,6 @@ import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.multihost.HealthSummary;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.daemon.api.http.ApiException;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.simulation.host.SimulatedHost;
@@ -55,7 +54,7 @@ public final class Headlines {
                 differences.add("on " + host.name() + ", health leads with " + health.get() + ", and diagnose with "
                         + diagnosis.get());
             }
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             throw new IllegalStateException("a diagnosis must not fail", e);
         }
         return differences.size() == 1 ? differences.stream().findFirst() : Optional.empty();

@@ -9,7 +9,6 @@ import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView.BackupTask;
@@ -86,7 +85,7 @@ public final class Shell {
     }
 
     private interface Action {
-        Output run() throws ApiException, RequestRefusedException, EtcdException, AgentUnreachableException;
+        Output run() throws ApiException, EtcdException, AgentUnreachableException;
     }
 
     private String lastOperationId = "";
@@ -130,7 +129,7 @@ public final class Shell {
     public Optional<HealthReport> health(SimulatedHost host) {
         try {
             return host.call(api -> api.health().freshHealth());
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             throw new IllegalStateException("health must not fail", e);
         }
     }
@@ -164,8 +163,6 @@ public final class Shell {
                     invocation,
                     Objects.requireNonNullElse(problem.notice(), Notice.of(problem.detail())),
                     Objects.requireNonNullElse(problem.gates(), List.of()));
-        } catch (RequestRefusedException e) {
-            return format(Outcome.REFUSED, invocation, e.notice(), e.failedGates());
         } catch (EtcdException e) {
             return new Output(Outcome.FAILED, e.getMessage(), List.of());
         } catch (AgentUnreachableException e) {
@@ -198,12 +195,11 @@ public final class Shell {
     }
 
     private static <T> T call(SimulatedHost host, SimulatedHost.ApiCall<T> call)
-            throws ApiException, RequestRefusedException, AgentUnreachableException {
+            throws ApiException, AgentUnreachableException {
         return host.call(call).orElseThrow(AgentUnreachableException::new);
     }
 
-    private static Output report(SimulatedHost host, Report report)
-            throws ApiException, RequestRefusedException, AgentUnreachableException {
+    private static Output report(SimulatedHost host, Report report) throws ApiException, AgentUnreachableException {
         return switch (report) {
             case HEALTH -> {
                 HealthReport health = call(host, api -> api.health().freshHealth());
@@ -228,7 +224,7 @@ public final class Shell {
 
     /** Shows the plan and confirms it.  */
     private Output runIfConfirmed(SimulatedHost host, Invocation invocation, OperationRequest request)
-            throws ApiException, RequestRefusedException, AgentUnreachableException {
+            throws ApiException, AgentUnreachableException {
         OperationView plan = runOperation(host, request.withDryRun(true));
         if (plan.state() != OperationState.SUCCEEDED || plan.skipped()) {
             Output output = format(invocation, plan);
@@ -240,7 +236,7 @@ public final class Shell {
     }
 
     private Output execute(SimulatedHost host, Invocation invocation, Command command)
-            throws ApiException, RequestRefusedException, EtcdException, AgentUnreachableException {
+            throws ApiException, EtcdException, AgentUnreachableException {
         if (command instanceof Command.Operation operation) {
             return format(invocation, runOperation(host, operation.request()));
         }
@@ -280,7 +276,7 @@ public final class Shell {
 
     /** Submits a request. Like etcd-agentctl, waits for an agent that restarts to reload etcd's settings. */
     private OperationView submit(SimulatedHost host, OperationRequest request)
-            throws ApiException, RequestRefusedException, AgentUnreachableException {
+            throws ApiException, AgentUnreachableException {
         boolean restarting = false;
         for (long deadline = scheduler.deadlineAfter(AGENT_RESTART_TIMEOUT); ; ) {
             try {
@@ -301,7 +297,7 @@ public final class Shell {
     }
 
     private OperationView runOperation(SimulatedHost host, OperationRequest request)
-            throws ApiException, RequestRefusedException, AgentUnreachableException {
+            throws ApiException, AgentUnreachableException {
         OperationView operation = submit(host, request);
         String id = operation.id();
         lastOperationId = id;
@@ -337,7 +333,7 @@ public final class Shell {
                 operation.gates());
     }
 
-    private Output backUp(SimulatedHost host) throws ApiException, RequestRefusedException, AgentUnreachableException {
+    private Output backUp(SimulatedHost host) throws ApiException, AgentUnreachableException {
         BackupTask task = call(host, api -> api.backupStarter().start(new BackupRequest(false)))
                 .task();
         while (task != null && task.state() == OperationState.RUNNING) {

@@ -8,7 +8,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.operation.engine.Operations;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
@@ -90,7 +89,7 @@ class AdviceSimulationTest {
         }
 
         /** Runs a command, and repeats it with the consent if it asks for one. */
-        private void runWithConsent(SimulatedHost host, String line) throws ApiException, RequestRefusedException {
+        private void runWithConsent(SimulatedHost host, String line) throws ApiException {
             Shell.Output output = shell.run(host, line);
             if (output.outcome() == Outcome.REFUSED) {
                 String names =
@@ -297,7 +296,7 @@ class AdviceSimulationTest {
             host.changeSettings(settings -> settings.withPeerUrl(URI.create("http://" + host.name() + ":2381")));
         }
 
-        private void assertFailsSoon(SimulatedHost host) throws ApiException, RequestRefusedException {
+        private void assertFailsSoon(SimulatedHost host) throws ApiException {
             fixture.scheduler.waitUntil(host::isIdle, Duration.ofMinutes(1), "await the end of the operation");
             assertEquals(OperationState.FAILED, fixture.lastOperation(host).state());
         }

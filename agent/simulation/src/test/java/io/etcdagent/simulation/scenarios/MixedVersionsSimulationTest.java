@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
@@ -15,7 +16,6 @@ import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -237,7 +237,7 @@ class MixedVersionsSimulationTest {
                     cluster.fixture.lastOperation(newer).state());
             assertFalse(cluster.passesGates(older));
             assertThrows(
-                    RequestRefusedException.class,
+                    ApiException.class,
                     () -> older.call(api -> api.rollbackAcceptor().accept("op", "test", List.of(older.name()))));
             List<NextStep> steps = call(older, api -> api.health().health()).next();
             assertTrue(steps.contains(InvalidValueScanner.COMPARE_VERSIONS), steps::toString);

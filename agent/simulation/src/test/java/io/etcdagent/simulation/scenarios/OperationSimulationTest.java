@@ -12,7 +12,6 @@ import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.DiagnosisId;
@@ -161,8 +160,7 @@ class OperationSimulationTest {
         }
 
         /** Submits the request until it has reached its goal. Without a fault, the first attempt must succeed. */
-        private void run(SimulatedHost target, OperationRequest request, BooleanSupplier goal)
-                throws RequestRefusedException, ApiException {
+        private void run(SimulatedHost target, OperationRequest request, BooleanSupplier goal) throws ApiException {
             if (faults == Faults.NONE) {
                 submit(target, request);
                 awaitIdle(target);
@@ -264,12 +262,11 @@ class OperationSimulationTest {
                             });
         }
 
-        private Optional<OperationView> submit(SimulatedHost target, OperationRequest request)
-                throws RequestRefusedException, ApiException {
+        private Optional<OperationView> submit(SimulatedHost target, OperationRequest request) throws ApiException {
             return target.call(api -> api.operations().start(request, Optional.empty(), OPERATOR));
         }
 
-        private OperationView lastOperation(SimulatedHost target) throws RequestRefusedException, ApiException {
+        private OperationView lastOperation(SimulatedHost target) throws ApiException {
             return target.call(api -> api.operations().operations().get(0)).orElseThrow();
         }
 

@@ -6,8 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.etcd.model.ClusterId;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -396,7 +396,7 @@ class RebuildSimulationTest {
         fixture.settle();
         List<String> names = List.of("host1", "host4", "host5");
 
-        assertThrows(RequestRefusedException.class, () -> acceptRollback(host, names.subList(0, 2)));
+        assertThrows(ApiException.class, () -> acceptRollback(host, names.subList(0, 2)));
         assertEquals(Set.of("host4", "host5"), acceptRollback(host, names));
         assertEquals(Set.of(), acceptRollback(host, names));
 

@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -100,14 +99,14 @@ public final class RepairFixture {
                     host.call(api -> api.operations().start(request, Optional.empty(), OPERATOR));
             accepted.ifPresent(operation -> lastSubmitted.put(host, operation));
             return accepted.map(OperationView::id);
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             scheduler.record("rejected:", e);
             return Optional.empty();
         }
     }
 
     /** Returns the latest operation of the host's agent, which may be a dry run or a skipped one from {@link #submit}. */
-    OperationView lastOperation(SimulatedHost host) throws ApiException, RequestRefusedException {
+    OperationView lastOperation(SimulatedHost host) throws ApiException {
         OperationView submitted = lastSubmitted.get(host);
         return host.call(api -> {
                     List<OperationView> listed = api.operations().operations();

@@ -6,7 +6,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -113,7 +112,7 @@ final class SimulatedDefragmentations {
     Optional<RolloutView> submitRollout(SimulatedHost host, RolloutRequest request) {
         try {
             return host.call(api -> api.rollouts().startRollout(request, Optional.empty(), OPERATOR));
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             fixture.scheduler.record("rejected:", e);
             return Optional.empty();
         }
@@ -134,7 +133,7 @@ final class SimulatedDefragmentations {
     private Optional<RolloutView> readRollout(SimulatedHost host, String id) {
         try {
             return host.call(api -> api.rollouts().rollout(id));
-        } catch (ApiException | RequestRefusedException e) {
+        } catch (ApiException e) {
             return Optional.empty();
         }
     }

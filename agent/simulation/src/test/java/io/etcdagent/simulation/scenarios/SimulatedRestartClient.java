@@ -14,7 +14,6 @@ import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.gates.Gate;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.GateView;
@@ -321,7 +320,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         public Optional<LockView> lock() throws CommandException {
             try {
                 return Optional.of(host.call(api -> api.locks().lock()).orElseThrow(() -> failure("no response")));
-            } catch (ApiException | RequestRefusedException e) {
+            } catch (ApiException e) {
                 return Optional.empty();
             }
         }
@@ -386,7 +385,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                     if (response.isPresent()) {
                         return response.get();
                     }
-                } catch (ApiException | RequestRefusedException e) {
+                } catch (ApiException e) {
                     error = String.valueOf(e.getMessage());
                 }
                 if (scheduler.nanos() >= deadline) {

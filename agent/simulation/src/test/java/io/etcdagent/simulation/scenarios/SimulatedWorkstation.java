@@ -12,7 +12,6 @@ import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
-import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.restore.Uploads;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
@@ -231,7 +230,7 @@ final class SimulatedWorkstation implements Operator {
                     }
                     return true;
                 });
-            } catch (ApiException | RequestRefusedException e) {
+            } catch (ApiException e) {
                 throw new AssertionError(e);
             }
         }
@@ -298,7 +297,7 @@ final class SimulatedWorkstation implements Operator {
                     if (response.isPresent()) {
                         return response.get();
                     }
-                } catch (ApiException | RequestRefusedException e) {
+                } catch (ApiException e) {
                     error = String.valueOf(e.getMessage());
                 }
                 if (scheduler.nanos() >= deadline) {

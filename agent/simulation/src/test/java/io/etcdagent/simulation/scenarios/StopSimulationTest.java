@@ -1,6 +1,5 @@
 package io.etcdagent.simulation.scenarios;
 
-import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -12,7 +11,6 @@ import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
-import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
