@@ -9,14 +9,11 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** Finds problems in the local etcd's settings and certificates. Performs no I/O. */
 public final class ConfigWarnings {
-
-    private static final Pattern LOOPBACK = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1\\]|\\[0:0:0:0:0:0:0:1\\]");
 
     private ConfigWarnings() {}
 
@@ -127,9 +124,10 @@ public final class ConfigWarnings {
                     "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the CA file"));
         }
         SourcedValue<List<URI>> advertisedUrls = settings.urls("advertise-client-urls");
-        boolean localOnly = !advertisedUrls.value().isEmpty()
-                && advertisedUrls.value().stream().allMatch(url -> isLoopback(url) || EtcdSettings.isWildcard(url));
-        boolean hasRemotePeers = member.initialPeers().keySet().stream().anyMatch(url -> !isLoopback(url));
+        boolean localOnly =
+                !advertisedUrls.value().isEmpty() && EtcdSettings.isLoopbackOrWildcard(advertisedUrls.value());
+        boolean hasRemotePeers =
+                !EtcdSettings.isLoopbackOrWildcard(member.initialPeers().keySet());
         if (localOnly && hasRemotePeers) {
             problems.add(
                     ConfigProblem.warning(
@@ -143,10 +141,6 @@ public final class ConfigWarnings {
                             "Set ETCD_ADVERTISE_CLIENT_URLS and ETCD_LISTEN_CLIENT_URLS to a reachable address, then restart the member"));
         }
         return problems;
-    }
-
-    private static boolean isLoopback(URI url) {
-        return LOOPBACK.matcher(UrlHost.of(url)).matches();
     }
 
     /** Checks the certificate that etcd presents to the agent at the given endpoint. */

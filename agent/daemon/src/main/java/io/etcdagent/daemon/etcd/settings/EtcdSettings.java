@@ -7,6 +7,7 @@ import java.net.URI;
 import java.net.URISyntaxException;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.Collection;
 import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -58,7 +59,7 @@ public final class EtcdSettings {
 
     private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
 
-    private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]");
+    private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]|\\[(0:){7}1]");
     private static final Set<String> TRUE_VALUES = Set.of("true", "1", "t", "y", "yes", "on");
 
     private final Map<String, SourcedValue<String>> values;
@@ -372,7 +373,7 @@ public final class EtcdSettings {
     }
 
     /** Returns whether all URLs have a loopback or wildcard address, which other hosts cannot use. */
-    public static boolean isLoopbackOrWildcard(List<URI> urls) {
+    public static boolean isLoopbackOrWildcard(Collection<URI> urls) {
         return urls.stream()
                 .allMatch(url -> isWildcard(url)
                         || LOOPBACK_HOST.matcher(UrlHost.of(url)).matches());
