@@ -380,11 +380,6 @@ public final class EtcdAgentCtl {
         return ExitCode.OK;
     }
 
-    /** Sets what {@code -o json} prints, for a command that prints its text in any case. */
-    public void setResult(Record response) {
-        json.setResult(response);
-    }
-
     /** Sets what {@code -o json} prints of a host. With a list in {@code --host}, the document names the host. */
     public void setResult(AgentHost host, Record response) {
         if (hasList()) {

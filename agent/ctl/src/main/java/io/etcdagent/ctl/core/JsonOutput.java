@@ -42,7 +42,8 @@ public final class JsonOutput {
         terminal.out().flush();
     }
 
-    void setResult(Record newResult) {
+    /** Sets the result, for a command that prints its text in any case. */
+    public void setResult(Record newResult) {
         result = newResult;
     }
 

@@ -68,7 +68,7 @@ final class PrefixPrinter {
                             .withNext(NextStep.manual("Upgrade the agent, or use the etcd-agentctl on its host")));
         }
         if (ctl.isJson()) {
-            ctl.setResult(new PrefixReport(source.header(), usage, prefixes));
+            ctl.json().setResult(new PrefixReport(source.header(), usage, prefixes));
             return ExitCode.OK;
         }
         List<String> summary = formatSummary(usage);

@@ -75,7 +75,7 @@ final class ValuePrinter {
 
     private void setResult(KeySource source, InspectLine line) {
         if (line.key() != null) {
-            ctl.setResult(new KeyResponse(source.header(), line.key()));
+            ctl.json().setResult(new KeyResponse(source.header(), line.key()));
         }
     }
 

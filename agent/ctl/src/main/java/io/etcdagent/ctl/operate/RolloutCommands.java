@@ -377,7 +377,7 @@ public final class RolloutCommands {
                     .notice(new Notice(summary, notice.details(), notice.next()))
                     .build();
         }
-        ctl.setResult(plan);
+        ctl.json().setResult(plan);
         ctl.terminal().print(RolloutFormatter.format(shown, ctl.now(), !prompting, ctl.steps()));
         return passed ? ExitCode.OK : ExitCode.REFUSED;
     }
@@ -423,7 +423,7 @@ public final class RolloutCommands {
                     .withNext(NextStep.here("To see the result of the first", showFirst));
             throw CommandException.failed(ctl.steps().apply(notice));
         }
-        ctl.setResult(result);
+        ctl.json().setResult(result);
 
         terminal.print(RolloutFormatter.formatResult(result, ctl.steps()));
         return result.state() == RolloutState.SUCCEEDED ? ExitCode.OK : ExitCode.FAILED;
