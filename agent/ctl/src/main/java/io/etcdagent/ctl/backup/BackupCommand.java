@@ -1,13 +1,13 @@
 package io.etcdagent.ctl.backup;
 
 import io.etcdagent.ctl.core.AgentHost;
-import io.etcdagent.ctl.core.BackupTasks;
 import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.HostCommand;
 import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
@@ -177,7 +177,7 @@ public class BackupCommand implements Subcommand {
     private static ExitCode runTask(EtcdAgentCtl ctl, AgentHost host, BackupRequest request)
             throws AgentException, CommandException, InterruptedException {
         RemoteSteps steps = ctl.steps(host);
-        BackupTask task = BackupTasks.run(ctl, host, request);
+        BackupTask task = new OperationRunner(ctl, host).runBackupTask(request);
         boolean succeeded = task.state() == OperationState.SUCCEEDED;
         String outcome = (request.verify() ? "Verification " : "Backup ")
                 + task.state().wireName()

@@ -1,9 +1,12 @@
 package io.etcdagent.ctl.core;
 
 import io.etcdagent.ctl.core.ProgressPrinter.Level;
+import io.etcdagent.ctl.terminal.ProgressLine;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -26,14 +29,17 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
-/** Starts operations on one host, and prints their progress and their result. */
+/** Starts operations and backups on one host, and prints their progress and their result. */
 public final class OperationRunner {
 
     /** How long to wait for a restarting agent. It equals the start timeout of etcd-agent.service. */
     private static final Duration AGENT_RESTART_TIMEOUT = Duration.ofSeconds(60);
+
+    private static final long BACKUP_POLL_MILLIS = 100;
 
     /** The phases before the point of no return. */
     private static final Set<Phase> CANCELABLE_PHASES =
@@ -56,6 +62,28 @@ public final class OperationRunner {
 
     public ExitCode run(OperationRequest request) throws AgentException, CommandException, InterruptedException {
         return ExitCode.of(runToCompletion(request, /* prompting= */ false).state());
+    }
+
+    /** Creates or verifies backups, and returns the final state, which can take minutes for a large database. */
+    public BackupTask runBackupTask(BackupRequest request)
+            throws AgentException, CommandException, InterruptedException {
+        BackupTask started = ctl.request(host, target -> target.client().startBackup(request))
+                .task();
+        BackupTask task = started;
+        try (ProgressLine progress = new ProgressLine(terminal)) {
+            while (started != null && task != null && task.id().equals(started.id())) {
+                if (task.state() != OperationState.RUNNING) {
+                    return task;
+                }
+                progress.update(task::message);
+                // Each request to a remote agent is a handshake or a login.
+                TimeUnit.MILLISECONDS.sleep(BACKUP_POLL_MILLIS * (host.address().isPresent() ? 10 : 1));
+                task = host.client().backups().task();
+            }
+        }
+        Notice notice = Notice.of("Result unknown: the agent was restarted.")
+                .withNext(NextStep.here("To list the backups", Show.BACKUPS));
+        throw CommandException.failed(ctl.steps(host).apply(notice));
     }
 
     /**

@@ -1,7 +1,6 @@
 package io.etcdagent.ctl.multihost;
 
 import io.etcdagent.ctl.core.AgentHost;
-import io.etcdagent.ctl.core.BackupTasks;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.EventFollower;
@@ -132,7 +131,7 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
         // Nothing is stopped yet, so a signal need not wait for a large database.
         interruption.setDelaysExit(false);
         try {
-            BackupTask task = BackupTasks.run(ctl, host, new BackupRequest(/* verify= */ false));
+            BackupTask task = runner().runBackupTask(new BackupRequest(/* verify= */ false));
             String file = task.file();
             if (file == null) {
                 throw CommandException.failed(
