@@ -239,7 +239,7 @@ public final class ClearAlarmOperation extends Operation {
     private GateView checkDiskSpace(MemberObservation member, ClusterView cluster) {
         MemberId id = member.id();
         boolean isLocal = cluster.isLocal(member.member());
-        return DiskSpaceGate.checkForAlarmClearing(
+        return DefragmentGates.checkDiskForAlarmClearing(
                 member,
                 isLocal,
                 isLocal ? storage.localFree().get() : storage.reportedFree().apply(id),

@@ -77,10 +77,11 @@ public final class DefragmentOperation extends Operation {
         } else {
             GateInput input = services.gates().collect(stage);
             gates.addAll(Gate.check(StopGates.GATES, input, stage.overrides()));
-            gates.add(DiskSpaceGate.checkLocalMember(
+            gates.add(DefragmentGates.checkLocalDisk(
                     input.cluster(), storage.localFree().get(), stage.overrides()));
         }
-        gates.add(SnapshotGate.check(storage.sendingSnapshot().apply(localEtcd.endpoint()), stage.overrides()));
+        gates.add(DefragmentGates.checkNoSnapshot(
+                storage.sendingSnapshot().apply(localEtcd.endpoint()), stage.overrides()));
         return gates;
     }
 

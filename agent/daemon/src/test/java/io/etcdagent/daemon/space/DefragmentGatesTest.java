@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-class DiskSpaceGateTest {
+class DefragmentGatesTest {
 
     private static final long MIB = 1L << 20;
     private static final Set<GateId> OVERRIDE = Set.of(GateId.DISK_SPACE);
@@ -40,10 +40,10 @@ class DiskSpaceGateTest {
 
         assertEquals(
                 passes,
-                DiskSpaceGate.checkLocalMember(cluster, freeBytes, OVERRIDE).passed());
+                DefragmentGates.checkLocalDisk(cluster, freeBytes, OVERRIDE).passed());
         assertEquals(
                 passes,
-                DiskSpaceGate.checkForAlarmClearing(
+                DefragmentGates.checkDiskForAlarmClearing(
                                 cluster.observation(id(1)).orElseThrow(),
                                 false,
                                 freeBytes,
@@ -57,7 +57,7 @@ class DiskSpaceGateTest {
         ClusterView cluster =
                 ClusterFixture.of(3).dbSize(1, 100 * MIB, 100 * MIB).cluster();
 
-        GateView gate = DiskSpaceGate.checkLocalMember(cluster, OptionalLong.of(74 * MIB), Set.of());
+        GateView gate = DefragmentGates.checkLocalDisk(cluster, OptionalLong.of(74 * MIB), Set.of());
 
         assertTrue(gate.evidence().contains(FileSize.format(100 * MIB)), gate::evidence);
     }
@@ -67,9 +67,9 @@ class DiskSpaceGateTest {
         ClusterView cluster = ClusterFixture.of(3).cluster();
         OptionalLong unknown = OptionalLong.empty();
 
-        assertFalse(DiskSpaceGate.checkLocalMember(cluster, unknown, Set.of()).passed());
-        assertTrue(DiskSpaceGate.checkLocalMember(cluster, unknown, OVERRIDE).passed());
-        assertFalse(DiskSpaceGate.checkForAlarmClearing(
+        assertFalse(DefragmentGates.checkLocalDisk(cluster, unknown, Set.of()).passed());
+        assertTrue(DefragmentGates.checkLocalDisk(cluster, unknown, OVERRIDE).passed());
+        assertFalse(DefragmentGates.checkDiskForAlarmClearing(
                         cluster.observation(id(2)).orElseThrow(),
                         false,
                         unknown,

@@ -22,20 +22,32 @@ import java.util.OptionalLong;
 import java.util.Set;
 
 /**
- * Checks that a member's disk has room for the temporary database file that a defragmentation writes. Without enough
- * space, etcd versions before 3.6 may panic, and the partial file fills the disk (etcd issues 15001 and 18810).
+ * The gates of a defragmentation. Above all, the member's disk must have room for the temporary database file. Without
+ * enough space, etcd versions before 3.6 may panic, and the partial file fills the disk (etcd issues 15001 and 18810).
  */
-final class DiskSpaceGate {
+final class DefragmentGates {
 
     private static final String FREE_SPACE_REMEDY = "Free up disk space or grow the file system.";
 
-    private DiskSpaceGate() {}
+    private DefragmentGates() {}
+
+    /** Checks that a member is sending no snapshot. A defragmentation would block all requests until the transfer ends. */
+    static GateView checkNoSnapshot(Optional<Boolean> sending, Set<GateId> overrides) {
+        GateResult result = pass("The member is not sending a snapshot.");
+        if (sending.isEmpty()) {
+            result = fail("Cannot read etcd's metrics, which show whether it is sending a snapshot.")
+                    .withRetry(RetryOption.override(GateId.NO_SNAPSHOT));
+        } else if (sending.get()) {
+            result = fail("The member is sending a snapshot.", "Retry when the transfer has ended.");
+        }
+        return result.toView(GateId.NO_SNAPSHOT, false, overrides);
+    }
 
     /**
-     * Checks the local member before a defragmentation. The gate is hard if the free space is known, and soft if the
+     * Checks the local member's disk before a defragmentation. The gate is hard if the free space is known, and soft if the
      * agent cannot measure it.
      */
-    public static GateView checkLocalMember(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
+    public static GateView checkLocalDisk(ClusterView cluster, OptionalLong freeBytes, Set<GateId> overrides) {
         Optional<MemberStatus> status = cluster.localStatus();
         if (status.isEmpty()) {
             return fail("The local member does not report its database size.", NextStep.findCause())
@@ -59,7 +71,7 @@ final class DiskSpaceGate {
      *
      * @param etcdctl an etcdctl command for that member
      */
-    public static GateView checkForAlarmClearing(
+    public static GateView checkDiskForAlarmClearing(
             MemberObservation observation,
             boolean isLocal,
             OptionalLong freeBytes,
