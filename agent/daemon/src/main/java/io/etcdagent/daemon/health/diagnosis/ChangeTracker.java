@@ -260,7 +260,8 @@ public final class ChangeTracker {
         List<String> all = changes.stream().map(Change::description).distinct().toList();
         List<String> details = new ArrayList<>(all.subList(0, Math.min(all.size(), MAX_DETAILS)));
         if (all.size() > MAX_DETAILS) {
-            details.add("There are " + (all.size() - MAX_DETAILS) + " more changes.");
+            int omitted = all.size() - MAX_DETAILS;
+            details.add(omitted == 1 ? "There is 1 more change." : "There are " + omitted + " more changes.");
         }
         return details;
     }
