@@ -229,7 +229,7 @@ public record AgentApi(
         LockView lock() throws ApiException;
 
         /** Removes the disruption record of an abandoned operation. Fails if removing it may be unsafe. */
-        LockView unlock(UnlockRequest request, Caller caller) throws ApiException;
+        LockView unlock(UnlockRequest request, Caller caller) throws ApiException, RequestRefusedException;
 
         AlarmsView alarms() throws ApiException;
     }

@@ -72,15 +72,13 @@ final class LockApi implements AgentApi.Locks {
     }
 
     @Override
-    public LockView unlock(UnlockRequest request, Caller caller) throws ApiException {
+    public LockView unlock(UnlockRequest request, Caller caller) throws ApiException, RequestRefusedException {
         try {
             unlocker.unlock(
                     request.operation(),
                     RequestParser.normalizeReason(request.reason()),
                     caller.requester(),
                     request.force());
-        } catch (RequestRefusedException e) {
-            throw ProblemType.CONFLICT.toException(e.notice(), e);
         } catch (CoordinationException e) {
             throw quorumUnavailable(e);
         }
