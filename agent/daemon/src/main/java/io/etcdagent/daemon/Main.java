@@ -17,6 +17,7 @@ import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.daemon.operation.preflight.StartSafety;
+import io.etcdagent.daemon.operation.state.FileOperationStore;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.protocol.NextStep;
@@ -232,7 +233,7 @@ public final class Main {
         if (report.config().isEmpty()) {
             return EXIT_USAGE;
         }
-        OperationStore store = OperationStore.of(
+        OperationStore store = new FileOperationStore(
                 new AtomicFile(report.config().get().stateDirectory().resolve(OperationStore.FILE_NAME)));
         StartVerdict verdict = StartSafety.judge(store.withoutExpectedFindings(runPreflight(report)), Optional.empty());
         if (verdict.safe()) {

@@ -40,6 +40,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.operation.preflight.HostPreflight;
 import io.etcdagent.daemon.operation.preflight.Preflight;
+import io.etcdagent.daemon.operation.state.FileOperationStore;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.datadir.files.CurrentUser;
@@ -253,7 +254,7 @@ public class Platform {
     }
 
     OperationStore createOperationStore(StateDirectory stateDirectory) {
-        return OperationStore.of(stateDirectory.file(OperationStore.FILE_NAME));
+        return new FileOperationStore(stateDirectory.file(OperationStore.FILE_NAME));
     }
 
     /** Returns the sd_notify(3) settings that systemd passed to this process. */

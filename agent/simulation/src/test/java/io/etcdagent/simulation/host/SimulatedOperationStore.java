@@ -3,6 +3,7 @@ package io.etcdagent.simulation.host;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.daemon.operation.state.FileOperationStore;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
@@ -37,7 +38,7 @@ public final class SimulatedOperationStore implements OperationStore {
     SimulatedOperationStore(Scheduler scheduler, SimulatedDisk disk) {
         this.scheduler = scheduler;
         this.disk = disk;
-        this.delegate = OperationStore.of(new AtomicFile(disk.path(FILE)));
+        this.delegate = new FileOperationStore(new AtomicFile(disk.path(FILE)));
     }
 
     /** Sets a listener that is called on the agent's thread before each write. */

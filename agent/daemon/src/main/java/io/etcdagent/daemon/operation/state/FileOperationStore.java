@@ -11,11 +11,11 @@ import java.io.IOException;
 import java.util.Optional;
 
 /** An {@link OperationStore} backed by one JSON file. */
-final class FileOperationStore implements OperationStore {
+public final class FileOperationStore implements OperationStore {
 
     private final AtomicFile file;
 
-    FileOperationStore(AtomicFile file) {
+    public FileOperationStore(AtomicFile file) {
         this.file = file;
     }
 

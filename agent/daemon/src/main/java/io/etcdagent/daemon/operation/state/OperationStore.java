@@ -2,7 +2,6 @@ package io.etcdagent.daemon.operation.state;
 
 import io.etcdagent.daemon.cluster.coordination.PhaseRules;
 import io.etcdagent.daemon.cluster.view.LastOperation;
-import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.protocol.OperationState;
@@ -15,11 +14,6 @@ public interface OperationStore {
 
     /** The name of the checkpoint file in the state directory. */
     String FILE_NAME = "operation.json";
-
-    /** Returns a store that atomically replaces the given file. */
-    static OperationStore of(AtomicFile file) {
-        return new FileOperationStore(file);
-    }
 
     /**
      * Returns the checkpoint, or empty if none was ever written.

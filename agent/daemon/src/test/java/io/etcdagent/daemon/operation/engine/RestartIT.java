@@ -16,6 +16,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.gates.StartGates;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.daemon.operation.state.FileOperationStore;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
@@ -293,7 +294,8 @@ final class RestartIT {
 
     private final class RecordingStore implements OperationStore {
 
-        private final OperationStore delegate = OperationStore.of(new AtomicFile(directory.resolve("operation.json")));
+        private final OperationStore delegate =
+                new FileOperationStore(new AtomicFile(directory.resolve("operation.json")));
 
         @Override
         public Optional<OperationCheckpoint> read() throws OperationStoreException {

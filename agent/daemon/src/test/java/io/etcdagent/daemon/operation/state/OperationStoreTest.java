@@ -109,6 +109,6 @@ class OperationStoreTest {
     }
 
     private OperationStore store(String name) {
-        return OperationStore.of(new AtomicFile(directory.resolve(name)));
+        return new FileOperationStore(new AtomicFile(directory.resolve(name)));
     }
 }
