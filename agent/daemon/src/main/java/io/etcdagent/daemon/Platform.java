@@ -19,6 +19,7 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.health.resources.NodeMonitor;
+import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.StateDirectory;
 import io.etcdagent.daemon.host.kubelet.EtcdProcesses;
 import io.etcdagent.daemon.host.kubelet.StaticPod;
@@ -254,7 +255,7 @@ public class Platform {
     }
 
     OperationStore createOperationStore(StateDirectory stateDirectory) {
-        return new FileOperationStore(stateDirectory.file(OperationStore.FILE_NAME));
+        return new FileOperationStore(new AtomicFile(stateDirectory.path().resolve(OperationStore.FILE_NAME)));
     }
 
     /** Returns the sd_notify(3) settings that systemd passed to this process. */

@@ -52,10 +52,6 @@ public final class StateDirectory implements AutoCloseable {
         return path;
     }
 
-    public AtomicFile file(String name) {
-        return new AtomicFile(path.resolve(name));
-    }
-
     @Override
     public void close() throws IOException {
         lockChannel.close();

@@ -415,14 +415,15 @@ public final class Operations implements AutoCloseable {
         if (view.state() != OperationState.RUNNING) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "The operation is no longer running (state: " + view.state().wireName() + ").",
+                    Notice.of("The operation is no longer running (state: "
+                            + view.state().wireName() + ")."),
                     ConflictView.of(view));
         }
         if (tracked.operation() == null || !tracked.operation().run.cancel()) {
             throw new RequestRefusedException(
                     Reason.CONFLICT,
-                    "The operation has reached the '" + view.phase().wireName()
-                            + "' phase and can no longer be canceled.",
+                    Notice.of("The operation has reached the '" + view.phase().wireName()
+                            + "' phase and can no longer be canceled."),
                     ConflictView.of(view));
         }
         return tracked.view();

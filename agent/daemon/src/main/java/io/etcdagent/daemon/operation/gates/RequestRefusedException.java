@@ -54,10 +54,6 @@ public final class RequestRefusedException extends Exception {
         this(reason, notice, null, List.of());
     }
 
-    public RequestRefusedException(Reason reason, String summary, ConflictView conflict) {
-        this(reason, Notice.of(summary), conflict);
-    }
-
     public RequestRefusedException(Reason reason, Notice notice, ConflictView conflict) {
         this(reason, notice, conflict, List.of());
     }
