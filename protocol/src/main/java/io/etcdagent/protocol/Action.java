@@ -145,7 +145,6 @@ public sealed interface Action {
         LAST_FAILURE("history --last-failed"),
         ROLLOUT("rollout"),
         ROLLOUT_PROGRESS("rollout watch"),
-
         BACKUPS("backup list"),
         PREFIXES("prefixes");
 

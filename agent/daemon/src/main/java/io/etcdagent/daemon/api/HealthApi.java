@@ -87,7 +87,6 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
         this.reports = reports;
         this.preflight = reports.localChecks().preflight();
         this.diagnoses = reports.diagnoses();
-
         this.operations = reports.operations();
         this.registry = registry;
         this.services = services;

@@ -72,7 +72,6 @@ public final class MemberLifecycle {
         this.assessor = assessor;
         this.connections = connections;
         this.peerStreams = peerStreams;
-
         this.starter = new EtcdStarter(localEtcd, coordination.store());
         this.verifyTimeout = verifyTimeout;
         this.time = time;

@@ -121,7 +121,6 @@ public final class PreflightSurvey {
         this.registry = registry;
         this.monitor = monitor;
         this.offline = offline;
-
         this.time = time;
     }
 

@@ -85,7 +85,6 @@ final class RolloutPlanner {
         this.registry = registry;
         this.operations = operations;
         this.services = services;
-
         this.survey = survey;
         this.spelling = services.localEtcd().spelling();
         this.time = time;

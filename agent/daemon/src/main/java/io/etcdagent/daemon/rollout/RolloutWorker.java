@@ -87,9 +87,7 @@ final class RolloutWorker {
         this.operations = operations;
         this.localEtcd = services.localEtcd();
         this.coordination = services.coordination();
-
         this.verifyTimeout = services.lifecycle().verifyTimeout();
-
         this.gateTimeout = gateTimeout;
         this.wakeUp = wakeUp;
         this.time = time;
@@ -275,7 +273,6 @@ final class RolloutWorker {
         RolloutMemberState state = switch (operation.state()) {
             case RUNNING -> RolloutMemberState.RUNNING;
             case SUCCEEDED -> operation.skipped() ? RolloutMemberState.SKIPPED : RolloutMemberState.SUCCEEDED;
-
             case REFUSED ->
                 rollout.isConditionalDefragmentation() ? RolloutMemberState.SKIPPED : RolloutMemberState.FAILED;
             case CANCELED, FAILED -> RolloutMemberState.FAILED;

@@ -106,7 +106,6 @@ public final class Rollouts implements AutoCloseable {
                 new EndedRollouts(new AtomicFile(host.stateDirectory().resolve("ended-rollouts")));
         this.localHistory = new RolloutHistory(host.stateDirectory().resolve("rollouts.json"));
         this.node = services.localEtcd()::node;
-
         this.loop = new Loop("rollout", this::poll, time);
         this.planner = new RolloutPlanner(store, registry, operations, services, survey, time);
         this.worker = new RolloutWorker(store, registry, operations, services, time, gateTimeout, loop::wake);

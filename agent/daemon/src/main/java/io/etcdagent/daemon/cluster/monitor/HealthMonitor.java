@@ -146,7 +146,6 @@ public final class HealthMonitor implements AutoCloseable {
     public HealthMonitor(ClusterProbe probe, EtcdUnit unit, Duration interval, Time time) {
         this.probe = probe;
         this.unit = unit;
-
         this.interval = interval;
         this.time = time;
         this.loop = new Loop("health", this::runCheck, time);

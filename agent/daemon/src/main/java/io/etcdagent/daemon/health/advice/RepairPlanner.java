@@ -122,9 +122,7 @@ public final class RepairPlanner {
 
     RepairPlanner(Assessment state, GatePreview gates) {
         this.state = state;
-
         this.target = state.target();
-
         this.peerUrlPlan = PeerUrlPlanner.plan(state, gates);
         this.host = new HostRows(state, gates);
         this.firstStart = new FirstStartRows(state, gates);

@@ -123,7 +123,6 @@ final class CrashRecovery {
         this.disruptionRecord = services.coordination().record();
         this.store = services.coordination().store();
         this.lifecycle = services.lifecycle();
-
         this.membershipCleanup = membershipCleanup;
         this.bootIdSource = bootIdSource;
         this.heartbeat = heartbeat;

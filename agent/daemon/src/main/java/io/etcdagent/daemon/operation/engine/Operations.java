@@ -131,7 +131,6 @@ public final class Operations implements AutoCloseable {
         this.coordination = services.coordination();
         this.starter = services.lifecycle().starter();
         this.gateCheck = services.gates();
-
         this.bootIdSource = bootIdSource;
         this.dependents = dependents;
         this.specs = specs;

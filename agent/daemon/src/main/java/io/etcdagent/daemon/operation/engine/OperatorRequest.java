@@ -151,7 +151,6 @@ final class OperatorRequest {
         return switch (operation.kind()) {
             case RESTART, STOP_FOR_COMMAND -> RequestKind.RESTART;
             case STOP -> RequestKind.STOP;
-
             case STOP_FOR_UPGRADE -> RequestKind.UPGRADE;
             case STOP_FOR_REBOOT -> RequestKind.REBOOT;
             case START -> RequestKind.START;

@@ -92,7 +92,6 @@ public final class HostPreflight implements Preflight {
             CachedWalReader walReader,
             Time time) {
         this.reader = reader;
-
         this.sandboxedDirectories = sandboxedDirectories;
         this.time = time;
         this.launcher = launcher;
