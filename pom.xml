@@ -32,7 +32,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- Reproducible builds: every archive entry gets this timestamp. -->
-    <project.build.outputTimestamp>2027-01-04T00:00:00Z</project.build.outputTimestamp>
+    <project.build.outputTimestamp>2027-01-05T00:00:00Z</project.build.outputTimestamp>
 
     <!-- The API server and gRPC share one Netty, so keep the minor version that gRPC is built against. -->
     <netty.version>4.2.22.Final</netty.version>
