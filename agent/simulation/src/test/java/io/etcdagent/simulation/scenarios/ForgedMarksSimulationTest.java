@@ -171,7 +171,8 @@ class ForgedMarksSimulationTest {
             }
             scheduler.sleep(Duration.ofMinutes(5), "the mark is published");
             cluster.victim.restoreDiskImage(image);
-            scheduler.sleep(Duration.ofMinutes(3), "the host boots");
+            assertTrue(scheduler.waitUntil(cluster.victim::isPoweredOn, Duration.ofMinutes(5), "the host boots"));
+            scheduler.sleep(Duration.ofMinutes(3), "the agent examines the member");
 
             Reason cause = cluster.cause();
 

@@ -70,7 +70,9 @@ class SameCauseSimulationTest {
     void fault_besideLowSpaceOnTheFirstHost_leadsEveryScreen(DiagnosisId fault) {
         Scheduler.runMany(2, scheduler -> {
             RepairFixture cluster = new RepairFixture(scheduler, 3, 5);
-            SimulatedHost host = cluster.hosts.get(2);
+            // A leader that is rolled back just catches up, because its successor does not recall its longer log.
+            boolean isLeader = cluster.etcd.leader().orElseThrow().equals("host3");
+            SimulatedHost host = cluster.hosts.get(isLeader ? 1 : 2);
             inject(DiagnosisId.DISK_FREE, cluster, cluster.hosts.get(0));
             inject(fault, cluster, host);
             scheduler.sleep(DETECTION_TIME, "let the fault last");

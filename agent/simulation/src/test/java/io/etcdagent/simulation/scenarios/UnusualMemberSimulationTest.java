@@ -177,6 +177,7 @@ class UnusualMemberSimulationTest {
             assertTrue(fixture.awaitPhase(voter, Phase.ADD));
             voter.fillDisk(SimulatedDisk.Area.DATA);
             scheduler.sleep(Duration.ofMinutes(3), "let the recovery fail");
+            fixture.await("the agent is between two attempts", voter::isIdle);
 
             String operations = voter.call(api -> api.operations().operations())
                     .orElseThrow()
