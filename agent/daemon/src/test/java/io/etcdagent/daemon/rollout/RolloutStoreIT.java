@@ -161,6 +161,14 @@ final class RolloutStoreIT {
         assertEquals(List.of("r1"), store.history().stream().map(Rollout::id).toList());
     }
 
+    @Test
+    void history_invalidRollout_isSkipped() throws Exception {
+        create("r2");
+        put("{\"version\":1,\"view\":{}}");
+
+        assertEquals(List.of("r2"), store.history().stream().map(Rollout::id).toList());
+    }
+
     /** Makes the value the current rollout, as another version or any client of etcd could. */
     private void put(String json) throws Exception {
         etcd.commit(

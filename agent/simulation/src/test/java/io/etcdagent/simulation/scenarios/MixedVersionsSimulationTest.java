@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.api.http.Caller;
+import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
@@ -236,9 +237,10 @@ class MixedVersionsSimulationTest {
                     OperationState.SUCCEEDED,
                     cluster.fixture.lastOperation(newer).state());
             assertFalse(cluster.passesGates(older));
-            assertThrows(
+            ApiException refusal = assertThrows(
                     ApiException.class,
                     () -> older.call(api -> api.rollbackAcceptor().accept("op", "test", List.of(older.name()))));
+            assertEquals(ProblemType.CONFLICT.uri(), refusal.problem().type());
             List<NextStep> steps = call(older, api -> api.health().health()).next();
             assertTrue(steps.contains(InvalidValueScanner.COMPARE_VERSIONS), steps::toString);
             assertEquals(NextStep.Condition.OTHER, steps.get(steps.size() - 1).condition(), "the removal is optional");

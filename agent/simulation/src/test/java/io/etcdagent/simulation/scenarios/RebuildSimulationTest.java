@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.ApiException;
+import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -396,7 +397,8 @@ class RebuildSimulationTest {
         fixture.settle();
         List<String> names = List.of("host1", "host4", "host5");
 
-        assertThrows(ApiException.class, () -> acceptRollback(host, names.subList(0, 2)));
+        ApiException refusal = assertThrows(ApiException.class, () -> acceptRollback(host, names.subList(0, 2)));
+        assertEquals(ProblemType.REFUSED_BY_GATE.uri(), refusal.problem().type());
         assertEquals(Set.of("host4", "host5"), acceptRollback(host, names));
         assertEquals(Set.of(), acceptRollback(host, names));
 

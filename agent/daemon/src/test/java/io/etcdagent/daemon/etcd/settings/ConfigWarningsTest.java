@@ -69,6 +69,8 @@ class ConfigWarningsTest {
                 "http://127.0.0.1:2379,http://10.0.0.1:2379 | node1=http://10.0.0.1:2380,node2=http://10.0.0.2:2380 | 0",
                 "http://localhost:2379 | node1=http://10.0.0.1:2380 | 0",
                 "http://localhost:2379 | node1=http://127.0.0.1:2380,node2=http://127.0.0.2:2380 | 0",
+                "http://localhost:2379 | node1=http://127.0.0.1:2380,node2=http://0.0.0.0:2381 | 0",
+                "http://[0:0:0:0:0:0:0:1]:2379 | node1=http://10.0.0.1:2380,node2=http://10.0.0.2:2380 | 1",
             })
     void checkMember_unreachableAdvertisedUrl_warns(String advertised, String cluster, int expectedCount) {
         List<ConfigProblem> actual = checkMember(

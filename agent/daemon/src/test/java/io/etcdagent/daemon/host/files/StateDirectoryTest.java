@@ -23,7 +23,7 @@ class StateDirectoryTest {
 
         try (StateDirectory stateDirectory = StateDirectory.lock(nested)) {
             assertTrue(Files.isDirectory(nested));
-            assertEquals(nested.resolve("operation.json"), stateDirectory.path().resolve("operation.json"));
+            assertEquals(nested, stateDirectory.path());
         }
     }
 

@@ -140,6 +140,19 @@ final class RestartIT {
         assertAborted(restart(), "was deleted externally");
     }
 
+    /** Nothing writes the record after this point, so only the gate can notice that it is gone. */
+    @Test
+    void restart_recordRemovedDuringFinalCheck_isRefused() throws Exception {
+        Runnable removeRecord = () -> new Etcdctl(endpoint).run("del", KEYS.disruption());
+        callActions.put("write stop", () -> callActions.put("observe", removeRecord));
+
+        OperationView result = restart();
+
+        assertEquals(OperationState.REFUSED, result.state(), result::toString);
+        assertTrue(result.gates().get(0).is(GateId.NO_OTHER_DISRUPTION), result::toString);
+        assertFalse(calls.contains("stop"), calls.toString());
+    }
+
     @Test
     void restart_lockLostBeforeRecord_isRefused() throws Exception {
         callActions.put("write record", () -> new Etcdctl(endpoint).run("del", "--prefix", KEYS.restartLockQueue()));
