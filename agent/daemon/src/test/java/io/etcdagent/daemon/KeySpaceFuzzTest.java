@@ -12,6 +12,7 @@ import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Acceptance;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Loss;
@@ -70,25 +71,35 @@ final class KeySpaceFuzzTest {
 
     /** A key with a valid value. */
     enum Target {
-        DISRUPTION(KEYS.disruption(), Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, NOW)),
-        LOCK(KEYS.restartLockQueue() + "1", Samples.disruption("op-1", OperationKind.RESTART, Phase.QUEUE, NOW)),
+        DISRUPTION(
+                KEYS.disruption(),
+                StoredFormat.DISRUPTION,
+                Samples.disruption("op-1", OperationKind.STOP, Phase.STOP, NOW)),
+        LOCK(
+                KEYS.restartLockQueue() + "1",
+                StoredFormat.LOCK_CLAIM,
+                Samples.disruption("op-1", OperationKind.RESTART, Phase.QUEUE, NOW)),
         AGENT(
                 KEYS.agents() + "a1",
+                StoredFormat.REGISTRATION,
                 new AgentView("a1", "m1", "h1", "0.1.0", NOW, Map.of("guard", "on"), List.of("disk-free"))),
         ROLLOUT(KEYS.rollout("r1"), StoredRollouts.sample("r1")),
         PREVIOUS_ROLLOUT(KEYS.rollout("r1"), StoredRollouts.PREVIOUS_WITH_STEPS),
         PREFLIGHT(
                 KEYS.preflightAnswers() + "a1",
+                StoredFormat.PREFLIGHT_ANSWER,
                 new PreflightSurvey.Answer(
                         1, new PreflightSurvey.Blocker("NO_DATA", List.of("data-dir"), true), false, false, "OFFLINE")),
-        CURRENT_ROLLOUT(KEYS.currentRollout(), new CurrentPointer("r1")),
+        CURRENT_ROLLOUT(KEYS.currentRollout(), StoredFormat.CURRENT_ROLLOUT, new CurrentPointer("r1")),
         HIGH_WATER(
                 KEYS.highWaterMarks() + "a1",
+                StoredFormat.HIGH_WATER_RECORD,
                 new PersistedState("c1", "a1", "i1", HIGH_MARK, HIGH_MARK, List.of(LOSS), LOSS, ACCEPTED)),
-        ACCEPTANCE(KEYS.highWaterMarks() + "accepted", ACCEPTED),
-        DISK_SPACE(KEYS.diskSpaceReports() + "a1", new Report(1)),
+        ACCEPTANCE(KEYS.highWaterMarks() + "accepted", StoredFormat.ROLLBACK_ACCEPTANCE, ACCEPTED),
+        DISK_SPACE(KEYS.diskSpaceReports() + "a1", StoredFormat.DISK_SPACE, new Report(1)),
         FINDING(
                 KEYS.findings() + "a1",
+                StoredFormat.FINDINGS,
                 new FindingExchange.Published(
                         "down",
                         List.of("b2"),
@@ -99,14 +110,17 @@ final class KeySpaceFuzzTest {
                         "host1",
                         List.of("ETCD_NAME"),
                         List.of(new FindingExchange.Entry("changed", List.of(), 0, "", "none", List.of("unit:"))))),
-        LATEST_BACKUP(KEYS.latestBackup(), new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
-        REBUILD(KEYS.rebuild(), new RebuildRecord("c1", 1, 1, "c0", null));
+        LATEST_BACKUP(
+                KEYS.latestBackup(),
+                StoredFormat.LATEST_BACKUP,
+                new LatestBackupRecord("a1", "m1", "h1", "etcd.db", NOW, 1)),
+        REBUILD(KEYS.rebuild(), StoredFormat.REBUILD_RECORD, new RebuildRecord("c1", 1, 1, "c0", null));
 
         private final String key;
         private final String sample;
 
-        Target(String key, Record sample) {
-            this(key, VersionedJson.write(sample));
+        Target(String key, StoredFormat format, Record sample) {
+            this(key, VersionedJson.write(format, sample));
         }
 
         Target(String key, String sample) {

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
@@ -100,7 +101,7 @@ public final class Backups implements AutoCloseable {
             String memberId, String memberName, String host, String file, String startedAt, long durationMillis) {}
 
     public static final ValueFormat<LatestBackupRecord> LATEST_FORMAT =
-            ValueFormat.lenient(LatestBackupRecord.class, (latest, name) -> {
+            ValueFormat.lenient(StoredFormat.LATEST_BACKUP, LatestBackupRecord.class, (latest, name) -> {
                 require("memberId", FieldRules.isHexId(latest.memberId()));
                 require("memberName", FieldRules.isLine(latest.memberName()));
                 require("host", FieldRules.isLine(latest.host()));
@@ -586,7 +587,9 @@ public final class Backups implements AutoCloseable {
         return etcd.commit(
                         Transaction.begin()
                                 .ifModifiedAt(keys.latestBackup(), cachedBackup.modRevision())
-                                .put(keys.latestBackup(), VersionedJson.write(own.description())),
+                                .put(
+                                        keys.latestBackup(),
+                                        VersionedJson.write(StoredFormat.LATEST_BACKUP, own.description())),
                         CALL_TIMEOUT)
                 .succeeded();
     }

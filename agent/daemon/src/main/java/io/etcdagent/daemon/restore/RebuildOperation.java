@@ -3,6 +3,7 @@ package io.etcdagent.daemon.restore;
 import io.etcdagent.daemon.cluster.assessment.DataSource;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.steps.Steps;
@@ -518,7 +519,8 @@ public final class RebuildOperation extends ResumableOperation {
                             Transaction.begin()
                                     .put(
                                             services.keys().rebuild(),
-                                            VersionedJson.write(toRecord(manifest, Optional.empty()))),
+                                            VersionedJson.write(
+                                                    StoredFormat.REBUILD_RECORD, toRecord(manifest, Optional.empty()))),
                             CALL_TIMEOUT);
         } catch (EtcdException e) {
             log.warn("Cannot write {}: {}", services.keys().rebuild(), e.getMessage());

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
@@ -524,7 +525,7 @@ public final class RestoredData {
 
     /** Keeps the proof of a rebuild on this host, where no alarm or lost quorum can prevent writing it. */
     void writeRecord(RebuildRecord record) throws IOException {
-        recordFile.write(VersionedJson.write(record));
+        recordFile.write(VersionedJson.write(StoredFormat.REBUILD_FILE, record));
     }
 
     /**
@@ -532,7 +533,7 @@ public final class RestoredData {
      */
     Optional<RebuildRecord> findInstalledRecord() throws IOException {
         LocalData local = LocalData.read(walDirectory());
-        return readJson(recordFile, RebuildRecord.class)
+        return readJson(recordFile, StoredFormat.REBUILD_FILE, RebuildRecord.class)
                 .filter(record -> local.cluster()
                         .map(id -> id.hex().equals(record.clusterId()))
                         .orElse(!local.isAbsent()));
@@ -540,22 +541,23 @@ public final class RestoredData {
 
     /** Marks the staged data as complete. */
     void writeManifest(RebuildManifest manifest) throws IOException {
-        manifestFile().write(VersionedJson.write(manifest));
+        manifestFile().write(VersionedJson.write(StoredFormat.REBUILD_MANIFEST, manifest));
         AtomicFile.syncParent(data().staging().path());
     }
 
     /** Returns the manifest, or empty if there is no complete staged data. */
     Optional<RebuildManifest> readManifest() throws IOException {
-        return readJson(manifestFile(), RebuildManifest.class);
+        return readJson(manifestFile(), StoredFormat.REBUILD_MANIFEST, RebuildManifest.class);
     }
 
-    private static <T extends Record> Optional<T> readJson(AtomicFile file, Class<T> type) throws IOException {
+    private static <T extends Record> Optional<T> readJson(AtomicFile file, StoredFormat format, Class<T> type)
+            throws IOException {
         Optional<String> json = file.read();
         try {
             return json.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(
-                            VersionedJson.read(json.get(), type, file.path().toString()));
+                    : Optional.of(VersionedJson.read(
+                            json.get(), format, type, file.path().toString()));
         } catch (CoordinationException e) {
             throw new IOException(e.getMessage(), e);
         }

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.restore;
 
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
@@ -120,7 +121,12 @@ public record RollbackAcceptance(
                             .toList(),
                     requestedBy,
                     reason);
-            etcd.commit(Transaction.begin().put(detector.acceptanceKey(), VersionedJson.write(acceptance)), TIMEOUT);
+            etcd.commit(
+                    Transaction.begin()
+                            .put(
+                                    detector.acceptanceKey(),
+                                    VersionedJson.write(StoredFormat.ROLLBACK_ACCEPTANCE, acceptance)),
+                    TIMEOUT);
             if (isOtherCluster) {
                 otherClusters.switchTo(etcd.members(TIMEOUT));
             }

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -78,16 +79,17 @@ public final class PreflightSurvey {
 
     private static final int MAX_SETTINGS = 3;
 
-    public static final ValueFormat<Answer> FORMAT = ValueFormat.lenient(Answer.class, (answer, name) -> {
-        FieldRules.require("member", FieldRules.isHexId(name));
-        Blocker blocker = answer.blocker();
-        FieldRules.require(
-                "blocker",
-                blocker == null
-                        || (FieldRules.isId(blocker.kind())
-                                && blocker.settings().size() <= MAX_SETTINGS
-                                && blocker.settings().stream().allMatch(FieldRules::isId)));
-    });
+    public static final ValueFormat<Answer> FORMAT =
+            ValueFormat.lenient(StoredFormat.PREFLIGHT_ANSWER, Answer.class, (answer, name) -> {
+                FieldRules.require("member", FieldRules.isHexId(name));
+                Blocker blocker = answer.blocker();
+                FieldRules.require(
+                        "blocker",
+                        blocker == null
+                                || (FieldRules.isId(blocker.kind())
+                                        && blocker.settings().size() <= MAX_SETTINGS
+                                        && blocker.settings().stream().allMatch(FieldRules::isId)));
+            });
 
     /** How long to wait for a preflight, and for the answers. */
     static final Duration TIMEOUT = Duration.ofSeconds(20);
@@ -180,7 +182,7 @@ public final class PreflightSurvey {
                 lastAnswer = checkLocalHost(request).orElse(null);
             }
             if (lastAnswer != null) {
-                publish(keys.preflightAnswer(member), VersionedJson.write(lastAnswer));
+                publish(keys.preflightAnswer(member), VersionedJson.write(StoredFormat.PREFLIGHT_ANSWER, lastAnswer));
             }
         } catch (EtcdException e) {
             requestChanged.set(true);

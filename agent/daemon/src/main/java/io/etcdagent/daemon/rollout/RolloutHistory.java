@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.rollout;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.StateFile;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
@@ -44,7 +45,7 @@ public final class RolloutHistory {
 
     /** Loads the file. */
     public RolloutHistory(Path path) {
-        this.file = new StateFile<>(path, SavedRollouts.class);
+        this.file = new StateFile<>(path, StoredFormat.ROLLOUT_HISTORY, SavedRollouts.class);
         this.entries = file.read(SavedRollouts::rollouts).orElse(List.of());
     }
 

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
@@ -39,9 +40,11 @@ public final class RolloutStore {
     @Json
     public record CurrentPointer(String id) {}
 
-    static final ValueFormat<Rollout> FORMAT = ValueFormat.strict(Rollout.class, RolloutValidator::validate);
+    static final ValueFormat<Rollout> FORMAT =
+            ValueFormat.strict(StoredFormat.ROLLOUT, Rollout.class, RolloutValidator::validate);
 
     private static final ValueFormat<CurrentPointer> POINTER_FORMAT = ValueFormat.strict(
+            StoredFormat.CURRENT_ROLLOUT,
             CurrentPointer.class,
             (pointer, name) -> FieldRules.require(
                     "id", FieldRules.isId(pointer.id()) && !pointer.id().equals(name)));
@@ -182,7 +185,9 @@ public final class RolloutStore {
             }
             transaction = transaction
                     .put(key, value)
-                    .put(keys.currentRollout(), VersionedJson.write(new CurrentPointer(rollout.id())));
+                    .put(
+                            keys.currentRollout(),
+                            VersionedJson.write(StoredFormat.CURRENT_ROLLOUT, new CurrentPointer(rollout.id())));
             Transaction.Outcome outcome = etcd.commit(transaction, callTimeout);
             return outcome.succeeded()
                     ? Optional.of(rollout.withRevision(outcome.revision()))
@@ -197,7 +202,7 @@ public final class RolloutStore {
      */
     Optional<Rollout> write(Rollout rollout) throws CoordinationException {
         String key = keys.rollout(rollout.id());
-        String value = VersionedJson.write(rollout);
+        String value = VersionedJson.write(StoredFormat.ROLLOUT, rollout);
         return CoordinationException.wrap("Cannot write the rollout", () -> {
             Transaction.Outcome outcome = etcd.commit(
                     Transaction.begin()

@@ -6,6 +6,7 @@ import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
@@ -42,8 +43,8 @@ import org.slf4j.LoggerFactory;
  */
 public final class DiskSpaceReports implements AutoCloseable {
 
-    public static final ValueFormat<Report> FORMAT =
-            ValueFormat.strict(Report.class, (report, name) -> require("freeBytes", report.freeBytes() >= 0));
+    public static final ValueFormat<Report> FORMAT = ValueFormat.strict(
+            StoredFormat.DISK_SPACE, Report.class, (report, name) -> require("freeBytes", report.freeBytes() >= 0));
 
     private static final Logger log = LoggerFactory.getLogger(DiskSpaceReports.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(5);
@@ -178,7 +179,9 @@ public final class DiskSpaceReports implements AutoCloseable {
             }
             if (free.isPresent() && view.alarms().isEmpty()) {
                 Report report = new Report(free.getAsLong() - free.getAsLong() / SLACK_DIVISOR);
-                etcd.commit(Transaction.begin().put(key, VersionedJson.write(report), leaseId), TIMEOUT);
+                etcd.commit(
+                        Transaction.begin().put(key, VersionedJson.write(StoredFormat.DISK_SPACE, report), leaseId),
+                        TIMEOUT);
             }
         } catch (EtcdException e) {
             log.debug("Cannot report the free disk space: {}", e.getMessage());

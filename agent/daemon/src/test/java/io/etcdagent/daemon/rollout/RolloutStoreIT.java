@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
@@ -256,7 +257,7 @@ final class RolloutStoreIT {
                 .gates(gates)
                 .members(List.of(member))
                 .build();
-        put(VersionedJson.write(new Rollout("cdf8", view, List.of(), null, null)));
+        put(VersionedJson.write(StoredFormat.ROLLOUT, new Rollout("cdf8", view, List.of(), null, null)));
 
         for (Rollout read : List.of(
                 current(),

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.rollout;
 
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.KeyValue;
@@ -71,6 +72,7 @@ public final class StoredRollouts {
     public static String sample(String id) {
         Rollout rollout = RolloutFixture.rollout(id);
         return VersionedJson.write(
+                StoredFormat.ROLLOUT,
                 RolloutFixture.withMemberState(rollout, RolloutFixture.M1, RolloutMemberState.FAILED, 1)
                         .pauseAutomatically(Notice.of("m1 failed."), RolloutFixture.NOW));
     }

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.api.AgentRoutes;
 import io.etcdagent.daemon.api.http.ApiException;
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.probe.MemberCache;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
@@ -243,7 +244,7 @@ public final class SimulatedHost {
         return disk.find(path).map(file -> {
             try {
                 String json = new String(file.content().bytes(), StandardCharsets.UTF_8);
-                return VersionedJson.read(json, PersistedState.class, path);
+                return VersionedJson.read(json, StoredFormat.HIGH_WATER_FILE, PersistedState.class, path);
             } catch (CoordinationException e) {
                 throw new IllegalStateException("the agent has written marks that it cannot read", e);
             }

@@ -1,6 +1,7 @@
 package io.etcdagent.simulation.host;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.operation.state.FileOperationStore;
@@ -74,7 +75,10 @@ public final class SimulatedOperationStore implements OperationStore {
     private static OperationCheckpoint parse(Content content) {
         try {
             return VersionedJson.read(
-                    new String(content.bytes(), StandardCharsets.UTF_8), OperationCheckpoint.class, FILE);
+                    new String(content.bytes(), StandardCharsets.UTF_8),
+                    StoredFormat.CHECKPOINT,
+                    OperationCheckpoint.class,
+                    FILE);
         } catch (CoordinationException e) {
             throw new IllegalStateException("the checkpoint was not written atomically", e);
         }

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.KeyValue;
@@ -436,7 +437,8 @@ class AgentSimulationTest {
 
     static RolloutView parseRollout(KeyValue key) {
         try {
-            return VersionedJson.read(key.value(), Rollout.class, key.key()).view();
+            return VersionedJson.read(key.value(), StoredFormat.ROLLOUT, Rollout.class, key.key())
+                    .view();
         } catch (CoordinationException e) {
             throw new IllegalStateException(e);
         }

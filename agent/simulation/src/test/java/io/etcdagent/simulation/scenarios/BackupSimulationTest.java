@@ -9,6 +9,7 @@ import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.BackupFiles.Backup;
 import io.etcdagent.daemon.backup.BackupFiles.Retention;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Loss;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
@@ -171,8 +172,10 @@ class BackupSimulationTest {
 
         private void forgeLatestBackup(long durationMillis) {
 
-            String value = VersionedJson.write(new Backups.LatestBackupRecord(
-                    "a1", "m1", "host1", "etcd.db", "2026-11-23T12:00:00Z", durationMillis));
+            String value = VersionedJson.write(
+                    StoredFormat.LATEST_BACKUP,
+                    new Backups.LatestBackupRecord(
+                            "a1", "m1", "host1", "etcd.db", "2026-11-23T12:00:00Z", durationMillis));
             forge(SimulatedAgent.KEYS.latestBackup(), value);
         }
 
@@ -184,8 +187,10 @@ class BackupSimulationTest {
             Loss loss = new Loss(id, host.name, new Mark(1, 2, ""), mark, host.name, null);
             forge(
                     SimulatedAgent.KEYS.highWaterMarks() + id,
-                    VersionedJson.write(new PersistedState(
-                            data.clusterId().hex(), id, null, mark, mark, List.of(loss), null, null)));
+                    VersionedJson.write(
+                            StoredFormat.HIGH_WATER_RECORD,
+                            new PersistedState(
+                                    data.clusterId().hex(), id, null, mark, mark, List.of(loss), null, null)));
         }
 
         private void forge(String key, String value) {

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Acceptance;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Loss;
@@ -82,7 +83,8 @@ class ForgedMarksSimulationTest {
                     rollbacks,
                     lostWrites,
                     generation == 0 ? null : acceptance(generation));
-            commit(Transaction.begin().put(PREFIX + memberId, VersionedJson.write(record)));
+            commit(Transaction.begin()
+                    .put(PREFIX + memberId, VersionedJson.write(StoredFormat.HIGH_WATER_RECORD, record)));
         }
 
         private Loss loss(Mark expected) {
@@ -234,7 +236,8 @@ class ForgedMarksSimulationTest {
         Scheduler.runMany(1, scheduler -> {
             Cluster cluster = new Cluster(scheduler);
             cluster.hosts.get(0).crash(SETTLE_TIME.multipliedBy(2));
-            String forged = VersionedJson.write(cluster.acceptance(cluster.generationInYears(10)));
+            String forged = VersionedJson.write(
+                    StoredFormat.ROLLBACK_ACCEPTANCE, cluster.acceptance(cluster.generationInYears(10)));
             cluster.commit(Transaction.begin().put(PREFIX + "accepted", forged));
             cluster.commit(Transaction.begin().delete(PREFIX + "accepted"));
             cluster.settle();

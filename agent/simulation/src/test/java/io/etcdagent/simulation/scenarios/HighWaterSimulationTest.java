@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.etcd.model.KeyValue;
@@ -43,7 +44,7 @@ class HighWaterSimulationTest {
     }
 
     private static PersistedState parse(String json) throws CoordinationException {
-        return VersionedJson.read(json, PersistedState.class, "the mark");
+        return VersionedJson.read(json, StoredFormat.HIGH_WATER_FILE, PersistedState.class, "the mark");
     }
 
     @Test

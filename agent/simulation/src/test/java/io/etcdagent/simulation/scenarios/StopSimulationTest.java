@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.api.http.Caller;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
@@ -198,7 +199,10 @@ class StopSimulationTest {
                     .connections(host.name(), scheduler.newProcess("restore"))
                     .get(host.agentEndpoint())
                     .commit(
-                            Transaction.begin().put(SimulatedAgent.KEYS.disruption(), VersionedJson.write(restored)),
+                            Transaction.begin()
+                                    .put(
+                                            SimulatedAgent.KEYS.disruption(),
+                                            VersionedJson.write(StoredFormat.DISRUPTION, restored)),
                             TIMEOUT);
 
             host.call(api ->

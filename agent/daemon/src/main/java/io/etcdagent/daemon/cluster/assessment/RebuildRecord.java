@@ -4,6 +4,7 @@ import static io.etcdagent.daemon.cluster.coordination.FieldRules.require;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import org.jspecify.annotations.Nullable;
 
@@ -28,9 +29,10 @@ public record RebuildRecord(
         @Nullable String sourceClusterId,
         @Nullable String backupDigest) {
 
-    public static final ValueFormat<RebuildRecord> FORMAT = ValueFormat.strict(RebuildRecord.class, (record, name) -> {
-        require("clusterId", FieldRules.isHexId(record.clusterId()));
-        require("revision", record.revision() >= 0);
-        require("index", record.index() >= 0);
-    });
+    public static final ValueFormat<RebuildRecord> FORMAT =
+            ValueFormat.strict(StoredFormat.REBUILD_RECORD, RebuildRecord.class, (record, name) -> {
+                require("clusterId", FieldRules.isHexId(record.clusterId()));
+                require("revision", record.revision() >= 0);
+                require("index", record.index() >= 0);
+            });
 }

@@ -26,24 +26,26 @@ import org.slf4j.LoggerFactory;
 public final class AgentRegistry implements AutoCloseable {
 
     /** The format of an agent's entry. It is lenient, because the registry must show the agents of all versions. */
-    public static final ValueFormat<AgentView> FORMAT = ValueFormat.lenient(AgentView.class, (agent, name) -> {
-        require("memberId", FieldRules.isHexId(name) && agent.memberId().equals(name));
-        require("memberName", FieldRules.isLine(agent.memberName()));
-        require("host", FieldRules.isLine(agent.host()));
-        require("agentVersion", FieldRules.isLine(agent.agentVersion()));
-        require("since", FieldRules.isLine(agent.since()));
+    public static final ValueFormat<AgentView> FORMAT =
+            ValueFormat.lenient(StoredFormat.REGISTRATION, AgentView.class, (agent, name) -> {
+                require("memberId", FieldRules.isHexId(name) && agent.memberId().equals(name));
+                require("memberName", FieldRules.isLine(agent.memberName()));
+                require("host", FieldRules.isLine(agent.host()));
+                require("agentVersion", FieldRules.isLine(agent.agentVersion()));
+                require("since", FieldRules.isLine(agent.since()));
 
-        Map<String, String> settings = agent.settings();
-        require(
-                "settings",
-                settings.size() <= 32
-                        && settings.keySet().stream().allMatch(FieldRules::isId)
-                        && settings.values().stream().allMatch(value -> value != null && FieldRules.isId(value)));
-        List<String> warnings = Objects.requireNonNullElse(agent.warnings(), List.of());
-        require(
-                "warnings",
-                warnings.size() <= 64 && warnings.stream().allMatch(id -> id != null && FieldRules.isId(id)));
-    });
+                Map<String, String> settings = agent.settings();
+                require(
+                        "settings",
+                        settings.size() <= 32
+                                && settings.keySet().stream().allMatch(FieldRules::isId)
+                                && settings.values().stream()
+                                        .allMatch(value -> value != null && FieldRules.isId(value)));
+                List<String> warnings = Objects.requireNonNullElse(agent.warnings(), List.of());
+                require(
+                        "warnings",
+                        warnings.size() <= 64 && warnings.stream().allMatch(id -> id != null && FieldRules.isId(id)));
+            });
 
     private static final Logger log = LoggerFactory.getLogger(AgentRegistry.class);
     private static final Duration LEASE_TTL = Duration.ofSeconds(30);
@@ -171,7 +173,7 @@ public final class AgentRegistry implements AutoCloseable {
             // The entry may have been deleted. Write it only if necessary, because etcd rejects puts during a NOSPACE
             // alarm.
             Optional<KeyValue> existing = etcd.get(key, callTimeout);
-            String value = VersionedJson.write(entry);
+            String value = VersionedJson.write(StoredFormat.REGISTRATION, entry);
             if (existing.isEmpty()
                     || existing.get().lease() != leaseId.value()
                     || !existing.get().value().equals(value)) {

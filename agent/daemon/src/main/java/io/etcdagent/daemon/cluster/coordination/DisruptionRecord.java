@@ -135,7 +135,7 @@ public final class DisruptionRecord {
     private static final Logger log = LoggerFactory.getLogger(DisruptionRecord.class);
 
     public static final ValueFormat<Disruption> FORMAT =
-            ValueFormat.strict(Disruption.class, DisruptionRecord::validate);
+            ValueFormat.strict(StoredFormat.DISRUPTION, Disruption.class, DisruptionRecord::validate);
 
     private final EtcdFailover etcd;
     private final Keys keys;

@@ -37,7 +37,7 @@ public final class RestartLock {
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(1);
 
     private static final ValueFormat<Disruption> FORMAT =
-            ValueFormat.lenient(Disruption.class, DisruptionRecord::validate);
+            ValueFormat.lenient(StoredFormat.LOCK_CLAIM, Disruption.class, DisruptionRecord::validate);
 
     /** A key in the lock queue. The key with the lowest create revision holds the lock. */
     public record LockKey(String key, long createRevision, LeaseId lease) {}
@@ -190,7 +190,11 @@ public final class RestartLock {
     private LockKey createKey(Disruption claimant, LeaseId lease) throws CoordinationException {
         String key = keys.restartLockKey(lease);
         return CoordinationException.wrap("Cannot join the restart lock queue", () -> {
-            etcd.commit(Transaction.begin().ifAbsent(key).put(key, VersionedJson.write(claimant), lease), callTimeout);
+            etcd.commit(
+                    Transaction.begin()
+                            .ifAbsent(key)
+                            .put(key, VersionedJson.write(StoredFormat.LOCK_CLAIM, claimant), lease),
+                    callTimeout);
             // Read even if the condition failed, because an earlier attempt of this call may have created the key.
             return etcd.get(key, callTimeout)
                     .map(created -> new LockKey(key, created.createRevision(), lease))

@@ -29,11 +29,13 @@ public final class ValueFormat<T extends Record> {
     /** The most JSON elements in a value, which bounds its heap use. A rollout needs up to 300 per member. */
     private static final int MAX_ELEMENTS = 4096;
 
+    private final StoredFormat format;
     private final Class<T> type;
     private final boolean strict;
     private final Validator<T> validator;
 
-    private ValueFormat(Class<T> type, boolean strict, Validator<T> validator) {
+    private ValueFormat(StoredFormat format, Class<T> type, boolean strict, Validator<T> validator) {
+        this.format = format;
         this.type = type;
         this.strict = strict;
         this.validator = validator;
@@ -43,13 +45,14 @@ public final class ValueFormat<T extends Record> {
      * Returns a format that ignores unknown fields. Use it only for a value that cannot restrict what an agent may do,
      * and that no agent modifies after reading it.
      */
-    public static <T extends Record> ValueFormat<T> lenient(Class<T> type, Validator<T> validator) {
-        return new ValueFormat<>(type, false, validator);
+    public static <T extends Record> ValueFormat<T> lenient(
+            StoredFormat format, Class<T> type, Validator<T> validator) {
+        return new ValueFormat<>(format, type, false, validator);
     }
 
     /** Returns a format that rejects unknown fields. See {@link VersionedJson#readStrict}. */
-    public static <T extends Record> ValueFormat<T> strict(Class<T> type, Validator<T> validator) {
-        return new ValueFormat<>(type, true, validator);
+    public static <T extends Record> ValueFormat<T> strict(StoredFormat format, Class<T> type, Validator<T> validator) {
+        return new ValueFormat<>(format, type, true, validator);
     }
 
     /**
@@ -89,7 +92,7 @@ public final class ValueFormat<T extends Record> {
 
     /** Returns a variant of this format that reads the known fields of a newer value. */
     public ValueFormat<T> ignoringUnknownFields() {
-        return lenient(type, validator);
+        return lenient(format, type, validator);
     }
 
     /**
@@ -99,7 +102,7 @@ public final class ValueFormat<T extends Record> {
      */
     public String write(String key, T value) throws UnsupportedFormatException {
         validate(key, value);
-        return VersionedJson.write(value);
+        return VersionedJson.write(format, value);
     }
 
     /** Returns the exception for an invalid key or value. The reason must not contain untrusted text. */
@@ -109,7 +112,9 @@ public final class ValueFormat<T extends Record> {
 
     private T parse(String key, String json) throws UnsupportedFormatException {
         try {
-            return strict ? VersionedJson.readStrict(json, type, key) : VersionedJson.read(json, type, key);
+            return strict
+                    ? VersionedJson.readStrict(json, format, type, key)
+                    : VersionedJson.read(json, format, type, key);
         } catch (UnsupportedFormatException e) {
             if (e.getCause() instanceof MalformedMessageException) {
                 // The parser's message can quote the value.

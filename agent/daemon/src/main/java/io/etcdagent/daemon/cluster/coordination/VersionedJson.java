@@ -8,13 +8,11 @@ import java.nio.charset.StandardCharsets;
 import java.util.regex.Pattern;
 
 /**
- * Reads and writes the agents' persistent values: JSON objects whose first field is {@code version}. Values with a
- * different version or a missing required field are rejected. Values from etcd must be read with a {@link
+ * Reads and writes the agents' persistent values: JSON objects whose first field is {@code version}. Values with
+ * another version than their {@link StoredFormat} has, or with a missing required field are rejected. Values from etcd must be read with a {@link
  * ValueFormat}.
  */
 public final class VersionedJson {
-
-    private static final int VERSION = 1;
 
     private static final Pattern VERSION_FIELD = Pattern.compile("\"version\"\\s*:\\s*\\d+\\s*,");
 
@@ -24,8 +22,8 @@ public final class VersionedJson {
 
     private VersionedJson() {}
 
-    public static String write(Record value) {
-        return "{\"version\":" + VERSION + ',' + Messages.toJson(value).substring(1);
+    public static String write(StoredFormat format, Record value) {
+        return "{\"version\":" + format.version() + ',' + Messages.toJson(value).substring(1);
     }
 
     /**
@@ -34,16 +32,16 @@ public final class VersionedJson {
      * @param type must be a public record, because its fields are validated by reflection
      * @param source the etcd key or file name, for error messages
      */
-    public static <T extends Record> T read(String json, Class<T> type, String source)
+    public static <T extends Record> T read(String json, StoredFormat format, Class<T> type, String source)
             throws UnsupportedFormatException {
         byte[] bytes = json.getBytes(StandardCharsets.UTF_8);
         int version = parse(bytes, VersionHeader.class, source, false).version();
-        if (version != VERSION) {
+        if (version != format.version()) {
             throw new UnsupportedFormatException(
-                    source + " has format version " + version + ", but this agent supports only version " + VERSION
-                            + ". Upgrade the agent on this node",
+                    source + " has format version " + version + ", but this agent supports only version "
+                            + format.version() + ". Upgrade the agent on this node",
                     null,
-                    version > VERSION);
+                    version > format.version());
         }
         // A newer agent may have added an enum value, which the parser does not distinguish from other errors.
         return parse(bytes, type, source, true);
@@ -62,9 +60,9 @@ public final class VersionedJson {
      * Parses a value that the agent acts on or writes back. Unknown fields are rejected, because they may be
      * restrictions added by a newer agent.
      */
-    public static <T extends Record> T readStrict(String json, Class<T> type, String source)
+    public static <T extends Record> T readStrict(String json, StoredFormat format, Class<T> type, String source)
             throws UnsupportedFormatException {
-        read(json, type, source);
+        read(json, format, type, source);
         try {
             return Messages.readStrict(
                     VERSION_FIELD.matcher(json).replaceFirst("").getBytes(StandardCharsets.UTF_8), type);

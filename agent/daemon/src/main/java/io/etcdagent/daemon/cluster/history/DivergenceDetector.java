@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.history;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -114,7 +115,7 @@ public final class DivergenceDetector implements AutoCloseable {
     private Duration delay = MIN_DELAY;
 
     public DivergenceDetector(EtcdConnections connections, Path stateDirectory, Time time) {
-        this.file = new StateFile<>(stateDirectory.resolve("divergence.json"), Saved.class);
+        this.file = new StateFile<>(stateDirectory.resolve("divergence.json"), StoredFormat.DIVERGENCE, Saved.class);
         this.verdict = file.read(Saved::toVerdict).orElse(new Verdict(Optional.empty(), List.of(), List.of()));
         this.connections = connections;
         this.time = time;

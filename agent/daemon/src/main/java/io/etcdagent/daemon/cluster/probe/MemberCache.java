@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.probe;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterViewBuilder;
 import io.etcdagent.daemon.cluster.view.StateFile;
@@ -110,7 +111,7 @@ public final class MemberCache {
 
     /** Loads the cache from the state directory. An unreadable file is moved aside and treated as missing. */
     public MemberCache(Path stateDirectory, Time time) {
-        this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), PersistedMembers.class);
+        this.file = new StateFile<>(stateDirectory.resolve(FILE_NAME), StoredFormat.MEMBERS, PersistedMembers.class);
         this.time = time;
         Optional<Snapshot> snapshot = file.read(stored -> new Snapshot(
                 stored.toMemberList(),

@@ -4,6 +4,7 @@ import static io.etcdagent.daemon.cluster.coordination.FieldRules.require;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
@@ -113,7 +114,10 @@ public final class HighWaterRecords {
     }
 
     private static ValueFormat<PersistedState> recordFormat(Instant now) {
-        return ValueFormat.strict(PersistedState.class, (value, name) -> validateRecord(value, name, now));
+        return ValueFormat.strict(
+                StoredFormat.HIGH_WATER_RECORD,
+                PersistedState.class,
+                (value, name) -> validateRecord(value, name, now));
     }
 
     private static void validateRecord(PersistedState state, String name, Instant now)
@@ -131,7 +135,7 @@ public final class HighWaterRecords {
     }
 
     private static ValueFormat<Acceptance> acceptanceFormat(Instant now) {
-        return ValueFormat.strict(Acceptance.class, (value, name) -> {
+        return ValueFormat.strict(StoredFormat.ROLLBACK_ACCEPTANCE, Acceptance.class, (value, name) -> {
             require("generation", isValidGeneration(value.generation(), now));
             require("clusterId", FieldRules.isHexId(value.clusterId()));
             require("previousClusterId", FieldRules.isHexId(value.previousClusterId()));
@@ -255,6 +259,6 @@ public final class HighWaterRecords {
         Transaction guard = Transaction.begin()
                 .ifModifiedAt(key(id), localEntry.map(KeyValue::modRevision).orElse(0L));
         // On a conflict, the next check retries with the new record.
-        etcd.commit(guard.put(key(id), VersionedJson.write(current)), REQUEST_TIMEOUT);
+        etcd.commit(guard.put(key(id), VersionedJson.write(StoredFormat.HIGH_WATER_RECORD, current)), REQUEST_TIMEOUT);
     }
 }

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.cluster.view;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.datadir.wal.WalSummary;
@@ -254,7 +255,8 @@ public final class HighWaterMarks {
     }
 
     public static StateFile<PersistedState> stateFile(Path stateDirectory) {
-        return new StateFile<>(stateDirectory.resolve("high-water.json"), PersistedState.class);
+        return new StateFile<>(
+                stateDirectory.resolve("high-water.json"), StoredFormat.HIGH_WATER_FILE, PersistedState.class);
     }
 
     public static String formatTime(Instant time) {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.view;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.DedupLogger;
@@ -22,11 +23,13 @@ public final class StateFile<T extends Record> {
     private static final Logger log = LoggerFactory.getLogger(StateFile.class);
 
     private final AtomicFile file;
+    private final StoredFormat format;
     private final Class<T> type;
     private final DedupLogger writeLog = new DedupLogger(log);
 
-    public StateFile(Path path, Class<T> type) {
+    public StateFile(Path path, StoredFormat format, Class<T> type) {
         this.file = new AtomicFile(path);
+        this.format = format;
         this.type = type;
     }
 
@@ -59,7 +62,7 @@ public final class StateFile<T extends Record> {
             Optional<String> text = file.read();
             return text.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(parser.apply(VersionedJson.read(text.get(), type, "the file")));
+                    : Optional.of(parser.apply(VersionedJson.read(text.get(), format, type, "the file")));
         } catch (IOException | CoordinationException | RuntimeException e) {
             // Invalid URIs, numbers and dates each throw a different runtime exception.
             throw new IOException("Cannot read " + path() + ": " + e, e);
@@ -75,7 +78,7 @@ public final class StateFile<T extends Record> {
      */
     public boolean write(T content, String consequence) {
         try {
-            file.write(VersionedJson.write(content));
+            file.write(VersionedJson.write(format, content));
             writeLog.reset();
             return true;
         } catch (IOException e) {

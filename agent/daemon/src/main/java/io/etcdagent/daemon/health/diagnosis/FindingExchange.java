@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.FieldRules;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.ClusterView;
@@ -75,15 +76,18 @@ public final class FindingExchange implements AutoCloseable {
      * The format of a published finding. Lenient, and without enums, so that a newer agent's finding is skipped instead
      * of being reported as invalid.
      */
-    public static final ValueFormat<Published> FORMAT = ValueFormat.lenient(Published.class, (value, name) -> {
-        require("symptom", FieldRules.isHexId(name));
-        require("others", value.entries().size() <= MAX_ENTRIES);
-        for (Entry entry : value.entries()) {
-            entry.validate();
-        }
-        require("since", value.since() >= 0);
-        require("host", value.host() == null || HOST_NAME.matcher(value.host()).matches());
-    });
+    public static final ValueFormat<Published> FORMAT =
+            ValueFormat.lenient(StoredFormat.FINDINGS, Published.class, (value, name) -> {
+                require("symptom", FieldRules.isHexId(name));
+                require("others", value.entries().size() <= MAX_ENTRIES);
+                for (Entry entry : value.entries()) {
+                    entry.validate();
+                }
+                require("since", value.since() >= 0);
+                require(
+                        "host",
+                        value.host() == null || HOST_NAME.matcher(value.host()).matches());
+            });
 
     private static final Logger log = LoggerFactory.getLogger(FindingExchange.class);
 
@@ -430,7 +434,9 @@ public final class FindingExchange implements AutoCloseable {
         }
         // An alarm blocks puts, but an outdated finding can still be deleted.
         if (value != null && leaseId != null && view.alarms().isEmpty()) {
-            etcd.commit(Transaction.begin().put(key, VersionedJson.write(value), leaseId), CALL_TIMEOUT);
+            etcd.commit(
+                    Transaction.begin().put(key, VersionedJson.write(StoredFormat.FINDINGS, value), leaseId),
+                    CALL_TIMEOUT);
         } else if (entry.isPresent()) {
             etcd.commit(Transaction.begin().delete(key), CALL_TIMEOUT);
         }

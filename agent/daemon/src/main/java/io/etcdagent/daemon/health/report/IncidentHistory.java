@@ -3,6 +3,7 @@ package io.etcdagent.daemon.health.report;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
@@ -98,7 +99,7 @@ public final class IncidentHistory implements IncidentLog {
     /** Loads the file, and records the time since it was saved. */
     public IncidentHistory(
             Path path, NodeIdentity node, EtcdUnit unit, BootIdSource boot, Duration healthInterval, Time time) {
-        this.file = new StateFile<>(path, SavedIncidents.class);
+        this.file = new StateFile<>(path, StoredFormat.INCIDENTS, SavedIncidents.class);
         this.unit = unit;
         this.bootId = boot.find().orElse(null);
         this.flushInterval = healthInterval.dividedBy(2);

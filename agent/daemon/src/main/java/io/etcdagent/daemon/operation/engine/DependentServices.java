@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.StateFile;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
@@ -59,7 +60,7 @@ public final class DependentServices {
      */
     public DependentServices(EtcdUnit unit, Path path, Duration startTimeout, Time time) {
         this.unit = unit;
-        this.file = new StateFile<>(path, SavedServices.class);
+        this.file = new StateFile<>(path, StoredFormat.DEPENDENTS, SavedServices.class);
         this.startTimeout = startTimeout;
         this.time = time;
         // The names end up in a command for root, so they are validated.

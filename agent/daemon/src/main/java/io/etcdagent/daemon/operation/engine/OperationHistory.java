@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.Time;
@@ -108,7 +109,8 @@ public final class OperationHistory implements AutoCloseable {
 
     private Optional<SavedOperation> read(Path file) {
         try {
-            return Optional.of(VersionedJson.read(Files.readString(file), SavedOperation.class, file.toString()));
+            return Optional.of(VersionedJson.read(
+                    Files.readString(file), StoredFormat.OPERATION_HISTORY, SavedOperation.class, file.toString()));
         } catch (IOException | CoordinationException e) {
             log.warn("Skipping unreadable history file {}: {}", file, e.getMessage());
             return Optional.empty();
@@ -173,7 +175,9 @@ public final class OperationHistory implements AutoCloseable {
         Path file = file(events.view().id());
         try {
             Files.createDirectories(directory);
-            new AtomicFile(file).write(VersionedJson.write(new SavedOperation(key, events.retainedEvents())));
+            new AtomicFile(file)
+                    .write(VersionedJson.write(
+                            StoredFormat.OPERATION_HISTORY, new SavedOperation(key, events.retainedEvents())));
             lastWriteFailed = false;
         } catch (IOException e) {
             if (!lastWriteFailed) {

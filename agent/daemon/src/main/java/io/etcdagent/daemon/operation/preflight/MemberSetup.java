@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.preflight;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.StateFile;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
@@ -82,7 +83,7 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
     }
 
     public static StateFile<MemberSetup> lastGoodFile(Path stateDirectory) {
-        return new StateFile<>(stateDirectory.resolve("last-good.json"), MemberSetup.class);
+        return new StateFile<>(stateDirectory.resolve("last-good.json"), StoredFormat.LAST_GOOD, MemberSetup.class);
     }
 
     /**

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.preflight;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.StateFile;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
@@ -74,7 +75,7 @@ public final class PendingRestartCheck {
         this.unit = unit;
         this.nextStartReader = nextStartReader;
         this.processReader = processReader;
-        this.file = new StateFile<>(stateDirectory.resolve("baseline.json"), Baseline.class);
+        this.file = new StateFile<>(stateDirectory.resolve("baseline.json"), StoredFormat.BASELINE, Baseline.class);
         this.time = time;
         this.baseline = file.read(Function.identity()).orElse(new Baseline("", Map.of()));
         this.savedBaseline = baseline;

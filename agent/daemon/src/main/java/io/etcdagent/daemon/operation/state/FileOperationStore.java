@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.state;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.protocol.Action.Shell;
@@ -25,8 +26,11 @@ public final class FileOperationStore implements OperationStore {
             Optional<String> json = file.read();
             return json.isEmpty()
                     ? Optional.empty()
-                    : Optional.of(
-                            VersionedJson.read(json.get(), OperationCheckpoint.class, "the checkpoint " + file.path()));
+                    : Optional.of(VersionedJson.read(
+                            json.get(),
+                            StoredFormat.CHECKPOINT,
+                            OperationCheckpoint.class,
+                            "the checkpoint " + file.path()));
         } catch (IOException | CoordinationException e) {
             Notice notice = Notice.of("Cannot read the checkpoint " + file.path() + ": " + e.getMessage())
                     .withDetail(
@@ -42,7 +46,7 @@ public final class FileOperationStore implements OperationStore {
     @Override
     public void write(OperationCheckpoint checkpoint) throws OperationStoreException {
         try {
-            file.write(VersionedJson.write(checkpoint));
+            file.write(VersionedJson.write(StoredFormat.CHECKPOINT, checkpoint));
         } catch (IOException e) {
             throw new OperationStoreException("Cannot write the checkpoint " + file.path() + ": " + e.getMessage(), e);
         }

@@ -108,7 +108,7 @@ final class SharedStateIT {
         state.start();
         awaitState(new State.Absent());
 
-        put(VersionedJson.write(disruption()));
+        put(VersionedJson.write(StoredFormat.DISRUPTION, disruption()));
         DisruptionRecord.StoredDisruption stored = fixture.record().read().orElseThrow();
         awaitState(new State.Present(stored));
 
@@ -171,7 +171,7 @@ final class SharedStateIT {
 
     @Test
     void disruption_etcdUnreachable_returnsCachedRecordWithAge() throws Exception {
-        put(VersionedJson.write(disruption()));
+        put(VersionedJson.write(StoredFormat.DISRUPTION, disruption()));
         State present = new State.Present(fixture.record().read().orElseThrow());
         state.start();
         awaitState(present);

@@ -17,13 +17,20 @@ class VersionedJsonTest {
     @Test
     void read_unknownField_isIgnoredUnlessStrict() throws CoordinationException {
         Disruption written = Samples.disruption("op-1", OperationKind.RESTART, Phase.MOVE_LEADER, "now");
-        String withExtraField = VersionedJson.write(written).replaceFirst("\\{", "{\"color\":[\"red\",{}],");
+        String withExtraField =
+                VersionedJson.write(StoredFormat.DISRUPTION, written).replaceFirst("\\{", "{\"color\":[\"red\",{}],");
 
-        assertEquals(written, VersionedJson.read(withExtraField, Disruption.class, "/x"));
-        assertEquals(written, VersionedJson.readStrict(VersionedJson.write(written), Disruption.class, "/x"));
+        assertEquals(written, VersionedJson.read(withExtraField, StoredFormat.DISRUPTION, Disruption.class, "/x"));
+        assertEquals(
+                written,
+                VersionedJson.readStrict(
+                        VersionedJson.write(StoredFormat.DISRUPTION, written),
+                        StoredFormat.DISRUPTION,
+                        Disruption.class,
+                        "/x"));
         assertThrows(
                 CoordinationException.UnsupportedFormatException.class,
-                () -> VersionedJson.readStrict(withExtraField, Disruption.class, "/x"));
+                () -> VersionedJson.readStrict(withExtraField, StoredFormat.DISRUPTION, Disruption.class, "/x"));
     }
 
     @ParameterizedTest
@@ -44,7 +51,9 @@ class VersionedJsonTest {
     }
 
     private String readError(String text) {
-        return assertThrows(CoordinationException.class, () -> VersionedJson.read(text, Disruption.class, "/x"))
+        return assertThrows(
+                        CoordinationException.class,
+                        () -> VersionedJson.read(text, StoredFormat.DISRUPTION, Disruption.class, "/x"))
                 .getMessage();
     }
 }

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.monitor.TestObserver;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -120,7 +121,10 @@ class DivergenceDetectorIT {
             }
             if (blamedBefore) {
                 // A saved verdict that blames the complete member.
-                new StateFile<>(directory.resolve("divergence.json"), DivergenceDetector.Saved.class)
+                new StateFile<>(
+                                directory.resolve("divergence.json"),
+                                StoredFormat.DIVERGENCE,
+                                DivergenceDetector.Saved.class)
                         .write(
                                 new DivergenceDetector.Saved(
                                         leader.status(TIMEOUT).clusterId().hex(),
@@ -170,7 +174,10 @@ class DivergenceDetectorIT {
             EtcdProcess absent = cluster.followers().get(0);
             MemberId present = new MemberId(cluster.followers().get(1).id());
             MemberStatus leader = connections.to(cluster.leader()).status(TIMEOUT);
-            new StateFile<>(directory.resolve("divergence.json"), DivergenceDetector.Saved.class)
+            new StateFile<>(
+                            directory.resolve("divergence.json"),
+                            StoredFormat.DIVERGENCE,
+                            DivergenceDetector.Saved.class)
                     .write(
                             new DivergenceDetector.Saved(
                                     leader.clusterId().hex(),

@@ -10,6 +10,7 @@ import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.host.time.Time;
@@ -330,7 +331,8 @@ class CrashRecoveryIT {
     "memberId":"%s","previousInvocationId":"run-1","bootId":"%s","settleMillis":0,"overrides":[],%s\
     "reason":"test","requestedBy":"tester","startedAt":"2026-11-23T03:00:00Z","oldDataRedundant":false,\
     "allowOutage":false}""".formatted(kind, NODE.cluster().hex(), NODE.member().hex(), bootId, hookField);
-        store.checkpoint = Optional.of(VersionedJson.read(checkpoint, OperationCheckpoint.class, "the checkpoint"));
+        store.checkpoint = Optional.of(
+                VersionedJson.read(checkpoint, StoredFormat.CHECKPOINT, OperationCheckpoint.class, "the checkpoint"));
         fixture.writeRecord(
                 """
     {"version":1,"operation":"op-1","kind":"%s","clusterId":"%s","memberId":"%s","memberName":"m1",\

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation.engine;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
@@ -109,7 +110,7 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
     }
 
     void writeRecord(OperationKind kind, Phase phase) throws EtcdException {
-        writeRecord(VersionedJson.write(disruption(kind, phase)));
+        writeRecord(VersionedJson.write(StoredFormat.DISRUPTION, disruption(kind, phase)));
     }
 
     void writeRecord(String json) throws EtcdException {

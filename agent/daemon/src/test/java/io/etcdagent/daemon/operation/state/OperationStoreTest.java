@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.protocol.OperationKind;
@@ -41,7 +42,8 @@ class OperationStoreTest {
 
     @Test
     void read_failedVerification_hasOutcome() throws Exception {
-        String json = VersionedJson.write(checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1"))
+        String json = VersionedJson.write(
+                        StoredFormat.CHECKPOINT, checkpoint(OperationKind.RESTART, Phase.VERIFY, "run-1"))
                 .replace("running", "failed")
                 .replace("\"phase\":", "\"outcome\":\"failed-verification\",\"phase\":");
         Files.writeString(directory.resolve("checkpoint"), json);
@@ -60,7 +62,11 @@ class OperationStoreTest {
                 "clusterMark":{"term":0,"index":0,"observedAt":""},"rollbacks":[]},\
                 "startOnUndo":false,"unblockOnUndo":false}""";
 
-        assertEquals(json, VersionedJson.write(VersionedJson.readStrict(json, JoinPlan.class, "checkpoint")));
+        assertEquals(
+                json,
+                VersionedJson.write(
+                        StoredFormat.CHECKPOINT,
+                        VersionedJson.readStrict(json, StoredFormat.CHECKPOINT, JoinPlan.class, "checkpoint")));
     }
 
     /** Version 0.5.0 writes the field and the phase {@code hook}. */
@@ -79,7 +85,8 @@ class OperationStoreTest {
         assertTrue(checkpoint.mayHaveStoppedEtcd());
         assertFalse(checkpoint.keepsMemberDown());
         assertEquals(
-                json.replace("\"hook\":\"patch\",", "").replace("hook", "stopped"), VersionedJson.write(checkpoint));
+                json.replace("\"hook\":\"patch\",", "").replace("hook", "stopped"),
+                VersionedJson.write(StoredFormat.CHECKPOINT, checkpoint));
     }
 
     /** Treating a malformed file as "no operation is running" could leave a member down. */
