@@ -19,7 +19,7 @@ short_build := build etcd-3.5
 short_cpu := unit-daemon unit simulation
 short_clusters := integration integration-daemon
 
-ci_cpu := shellcheck promtool simulation-ci image-jvm lint image-tools style unit-ci package-jvm links
+ci_cpu := shellcheck promtool simulation-ci image-jvm lint image-tools style unit-ci package-jvm links simulate
 ci_clusters := integration-daemon-ci integration-ci quickstart
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_alone := hosts-jvm remote-jvm
@@ -125,6 +125,8 @@ simulation-ci: build
 	$(job) java 25 simulation_tests '$(simulation_tests)' $(only_ci)
 simulation-long: build
 	$(job) java 30 simulation_tests '$(simulation_tests)' $(with_long) -Dsimulation.long=true
+simulate: build
+	$(job) all 5 simulate_seeds 5
 mutations: build
 	$(job) java 30 java_tests 'SafetyRulesTest#simulation*' $(with_long) -Dsimulation.rules=all
 

@@ -104,6 +104,12 @@ simulation_tests() {
     java_tests "$@" -Djvm="$jdk/bin/java" -Dtest.jvm.args="-XX:+UseSerialGC $(simulation_options "$jdk" | xargs)"
 }
 
+# simulate_seeds COUNT: so few schedules do not have every fault, for which simulate.sh exits with 1. Its last line decides.
+simulate_seeds() {
+    bash packaging/tests/simulate.sh --count "$1" --jobs 1 schedules | tee simulate.log
+    [ "$(tail -n 1 simulate.log)" = "$1 schedules, 0 violations" ]
+}
+
 # on_latest_jdk COMMAND…: covers newer Java versions than the one that the project is built for.
 on_latest_jdk() {
     local jdk

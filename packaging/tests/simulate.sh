@@ -75,7 +75,8 @@ run_worker() {
 
 run_workers() {
     local index pid pids=() status=0
-    lock_machine
+    # A job of test.sh already runs under this lock.
+    [ -n "${TEST_JOB:-}" ] || lock_machine
     trap 'kill "${pids[@]}" 2>/dev/null; wait; exit 130' INT TERM HUP
     for ((index = 0; index < jobs; index++)); do
         run_worker "$index" &
@@ -90,8 +91,8 @@ run_workers() {
 main() {
     local runner=io.etcdagent.simulation.scenarios.DisasterRunner mode=run first=0 count=100000 jobs classpath directory java status=0
     jobs=$(nproc)
-    classpath=$(join_paths "$root"/agent/{simulation,daemon,datadir}/target/test-classes "$root"/agent/testkit/target/classes \
-        "$root"/packaging/target/image/lib/*.jar)
+    classpath=$(join_paths "$root"/{agent/{simulation,daemon,ctl,datadir},protocol}/target/test-classes \
+        "$root"/agent/testkit/target/classes "$root"/packaging/target/image/lib/*.jar)
     while [ $# -gt 1 ]; do
         case $1 in
             --first) first=$2 && shift ;;
