@@ -27,7 +27,7 @@ ci_alone := hosts-jvm remote-jvm
 long_cpu := packages image image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance disturbances disturbances-1 disturbances-3.6 history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database defragment defragment-3.4 defragment-3.6 defragment-3.7 layouts security \
+    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 layouts security \
     smoke smoke-13 five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
 # These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
 # more JVM agents.
@@ -196,6 +196,8 @@ power-cuts: $(native)
 	$(job) hosts 30 host_tests 600 --suite power_cuts
 large-database: $(native)
 	$(job) hosts 18 host_tests 600 --etcd 3.5 --suite large_database
+limits: $(native)
+	$(job) hosts 20 host_tests 300 --etcd 3.5 --suite limits
 defragment: $(native)
 	$(job) hosts 40 host_tests 600 --etcd 3.5 --suite defragment
 defragment-3.4 defragment-3.6 defragment-3.7: defragment-%: $(native) etcd-%

@@ -31,6 +31,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/security.sh"
 # shellcheck source=packaging/tests/hosts/large_database.sh
 . "$lib_directory/large_database.sh"
+# shellcheck source=packaging/tests/hosts/limits.sh
+. "$lib_directory/limits.sh"
 # shellcheck source=packaging/tests/hosts/guard.sh
 . "$lib_directory/guard.sh"
 # shellcheck source=packaging/tests/hosts/upgrade.sh
