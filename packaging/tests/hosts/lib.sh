@@ -65,6 +65,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/maintenance.sh"
 # shellcheck source=packaging/tests/hosts/disturbances.sh
 . "$lib_directory/disturbances.sh"
+# shellcheck source=packaging/tests/hosts/facts.sh
+. "$lib_directory/facts.sh"
 # shellcheck source=packaging/tests/hosts/defragment.sh
 . "$lib_directory/defragment.sh"
 # shellcheck source=packaging/tests/hosts/history.sh
