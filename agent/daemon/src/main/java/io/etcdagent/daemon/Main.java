@@ -207,7 +207,6 @@ public final class Main {
                 .map(reason -> "A rebuild would be refused: " + reason + ".")
                 .ifPresent(text -> findings.add(new PreflightFinding(Kind.NOT_CHECKED, text, ProcessLauncher.REMEDY)));
         ConfigReport checkedReport = report.withCertificates(Clock.systemUTC())
-                .withObsoleteFiles(platform.configDirectory())
                 .withFileChecks()
                 .withProblems(report.config().map(platform::checkAccess).orElse(List.of()));
         if (report.config().isPresent()) {
@@ -283,9 +282,7 @@ public final class Main {
         try {
             Daemon daemon = new Daemon(
                     config,
-                    () -> report.withCertificates(Clock.systemUTC())
-                            .withObsoleteFiles(platform.configDirectory())
-                            .problems(),
+                    () -> report.withCertificates(Clock.systemUTC()).problems(),
                     () -> loadConfig(SettingValues.of(environment)),
                     version(),
                     platform);

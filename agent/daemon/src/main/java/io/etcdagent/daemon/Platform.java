@@ -91,11 +91,6 @@ public class Platform {
                 .overriddenBy(staticPod ? Map.of(unit, "none") : Map.of(), ADAPTED_DROP_IN.toString());
     }
 
-    /** Returns the directory of the files that operators provide. */
-    protected Path configDirectory() {
-        return Path.of("/etc/etcd-agent");
-    }
-
     /** Reads the configuration of the local member from its unit. */
     protected EtcdDiscovery.DiscoveryResult discover(Deployment deployment) {
         return discovery().discover(deployment);

@@ -104,14 +104,14 @@ class MainTest {
     @ParameterizedTest
     @ValueSource(strings = {"--check-config", ""})
     void run_invalidSettings_printsEachAndExitsWithTwo(String option) throws Exception {
-        Map<String, String> environment = Map.of("ETCD_AGENT_SOKET", "x", "ETCD_AGENT_LOG_LEVEL", "verbose");
+        Map<String, String> environment = Map.of("ETCD_AGENT_SOCKET", "x", "ETCD_AGENT_LOG_LEVEL", "verbose");
 
         RunResult result = option.isEmpty() ? run(environment) : run(environment, option);
 
         assertEquals(2, result.status());
         assertEquals(
                 List.of(
-                        "etcd-agent: ETCD_AGENT_SOKET is not a valid setting; see: etcd-agent --help",
+                        "etcd-agent: ETCD_AGENT_SOCKET is not an absolute path: x",
                         "etcd-agent: ETCD_AGENT_LOG_LEVEL is not error, warn, info or debug: verbose"),
                 result.err());
     }

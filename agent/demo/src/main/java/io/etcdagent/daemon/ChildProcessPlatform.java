@@ -65,11 +65,6 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    protected Path configDirectory() {
-        return directory;
-    }
-
-    @Override
     protected EtcdDiscovery.DiscoveryResult discover(Deployment deployment) {
         return ChildProcessDiscovery.discover(binary, environmentFile, stateDirectory);
     }

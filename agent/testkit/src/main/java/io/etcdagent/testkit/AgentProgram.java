@@ -9,7 +9,7 @@ import java.util.Map;
  * The program that a test launches as an agent.
  *
  * @param mainClass a class on the test class path, or the absolute path of an executable
- * @param environment additional environment variables; the agent rejects unknown {@code ETCD_AGENT_} variables
+ * @param environment additional environment variables; the agent warns of unknown {@code ETCD_AGENT_} variables
  * @param launcher a wrapper command, which must exec the agent so that the PID stays the same
  */
 public record AgentProgram(String mainClass, Map<String, String> environment, List<String> launcher) {

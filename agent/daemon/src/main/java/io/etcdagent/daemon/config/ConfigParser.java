@@ -66,7 +66,6 @@ final class ConfigParser {
 
     /** Returns the configuration, or empty if there are errors or the endpoint of the local member is unknown. */
     Optional<AgentConfig> parseConfig() {
-        values.unknownVariables().forEach(name -> errors.add(name + " is not a valid setting; see: etcd-agent --help"));
         Optional<URI> endpoint =
                 parseOptional(Setting.ENDPOINT, ConfigParser::parseClientUrl, "a URL such as https://10.0.0.1:2379");
         AgentConfig config = new AgentConfig(

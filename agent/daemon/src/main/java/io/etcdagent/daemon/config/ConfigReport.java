@@ -69,9 +69,16 @@ public record ConfigReport(
         ConfigParser parser = new ConfigParser(values);
         Optional<AgentConfig> config = parser.parseConfig();
         return new ConfigReport(values, parser.errors(), config, discoveryResult, discoveryResult.problems())
-                .withProblems(values.obsoleteVariables().stream()
-                        .map(ObsoleteSettings::warning)
+                .withProblems(values.unknownVariables().stream()
+                        .map(ConfigReport::unknownSetting)
                         .toList());
+    }
+
+    /** Only a warning, so that the agent starts with the settings of an earlier or a later release. */
+    private static ConfigProblem unknownSetting(String variable) {
+        return ConfigProblem.warning(
+                variable + " is ignored, because it is not a setting of this version",
+                "Correct or delete it; see: etcd-agent --help");
     }
 
     /** Returns how etcd runs, or empty if those settings are invalid. */
@@ -89,11 +96,6 @@ public record ConfigReport(
                 config,
                 discoveryResult,
                 Stream.concat(problems.stream(), additional.stream()).distinct().toList());
-    }
-
-    /** Returns a copy that warns of the files that an earlier release has read from this directory. */
-    public ConfigReport withObsoleteFiles(Path directory) {
-        return withProblems(ObsoleteSettings.checkFiles(directory));
     }
 
     /** Checks the certificates, and returns a copy with their problems added. */

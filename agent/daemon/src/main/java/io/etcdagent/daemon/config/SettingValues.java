@@ -53,18 +53,13 @@ public final class SettingValues {
         return member;
     }
 
-    /** Returns the {@code ETCD_AGENT_} variables that name neither a setting nor an obsolete one. */
+    /** Returns the {@code ETCD_AGENT_} variables that name no setting. */
     List<String> unknownVariables() {
         Set<String> validNames =
                 Arrays.stream(Setting.values()).map(Setting::variable).collect(Collectors.toSet());
         return variables.keySet().stream()
-                .filter(name -> !validNames.contains(name) && !ObsoleteSettings.contains(name))
+                .filter(name -> !validNames.contains(name))
                 .toList();
-    }
-
-    /** Returns the variables that name a setting of an earlier release. */
-    List<String> obsoleteVariables() {
-        return variables.keySet().stream().filter(ObsoleteSettings::contains).toList();
     }
 
     /** Returns whether the setting was explicitly set to a non-empty value. */

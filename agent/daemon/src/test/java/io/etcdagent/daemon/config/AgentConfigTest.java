@@ -263,7 +263,6 @@ class AgentConfigTest {
     @Test
     void parse_multipleErrors_reportsAll() {
         List<String> errors = errors(Map.of(
-                "ETCD_AGENT_SOKET", "x",
                 "ETCD_AGENT_SOCKET", "agent.sock",
                 "ETCD_AGENT_ENDPOINT", "invalid",
                 "ETCD_AGENT_KEY", "/pki/key.pem",
@@ -271,7 +270,6 @@ class AgentConfigTest {
                 "ETCD_AGENT_LOG_LEVEL", "verbose"));
 
         List<String> prefixes = List.of(
-                "ETCD_AGENT_SOKET is not a valid setting",
                 "ETCD_AGENT_ENDPOINT is not ",
                 "ETCD_AGENT_SOCKET is not ",
                 "ETCD_AGENT_CERT and ETCD_AGENT_KEY must be set together",

@@ -26,7 +26,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /**
  * Tests {@link ConfigReport} with real files. {@code ConfigWarningsTest} covers the checks of individual certificates.
@@ -81,44 +81,13 @@ class ConfigReportTest {
     }
 
     @ParameterizedTest
-    @CsvSource({
-        "ETCD_AGENT_WARN_RAFT_LAG, caught-up",
-        "ETCD_AGENT_HOOK_TIMEOUT, rolling-restart -- COMMAND",
-        "ETCD_AGENT_DEFRAGMENT_WINDOW, etcd-agent-defragment.timer"
-    })
-    void obsoleteSetting_anyValue_onlyWarnsAndNamesReplacement(String variable, String replacement) {
+    @ValueSource(strings = {"ETCD_AGENT_SOKET", "ETCD_AGENT_HOOK_TIMEOUT"})
+    void unknownSetting_misspelledOrRemoved_onlyWarns(String variable) {
         environment.put(variable, "not a number");
 
         assertEquals(List.of(), report().errors());
         assertTrue(report().config().isPresent());
         assertSingleProblem(false, variable + " is ignored");
-        assertSingleProblem(false, replacement);
-    }
-
-    @Test
-    void withObsoleteFiles_hostWithoutThem_hasNoWarning() throws Exception {
-        Files.createDirectory(directory.resolve("backup.d"));
-
-        assertEquals(List.of(), report().withObsoleteFiles(directory).problems());
-        assertEquals(
-                List.of(),
-                report().withObsoleteFiles(directory.resolve("missing")).problems());
-    }
-
-    @Test
-    void withObsoleteFiles_filesOfPreviousRelease_onlyWarns() throws Exception {
-        List<Path> files = List.of(
-                Files.createDirectory(directory.resolve("hooks.d")),
-                Files.createFile(directory.resolve("cluster.key")));
-
-        ConfigReport report = report().withObsoleteFiles(directory);
-
-        assertTrue(report.isValid());
-        assertEquals(files.size(), report.problems().size(), report.problems()::toString);
-        for (int i = 0; i < files.size(); i++) {
-            String warning = report.problems().get(i).describe();
-            assertTrue(warning.contains(files.get(i) + " is ignored"), warning);
-        }
     }
 
     @Test
