@@ -75,6 +75,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/runbook.sh"
 # shellcheck source=packaging/tests/hosts/release.sh
 . "$lib_directory/release.sh"
+# shellcheck source=packaging/tests/hosts/stored.sh
+. "$lib_directory/stored.sh"
 # shellcheck source=packaging/tests/hosts/smoke.sh
 . "$lib_directory/smoke.sh"
 # shellcheck source=packaging/tests/hosts/patroni.sh

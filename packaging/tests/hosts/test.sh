@@ -52,6 +52,7 @@ scenarios_needing_tools() {
     scenarios_in causes.sh
     scenarios_in runbook.sh
     scenarios_in release.sh
+    scenarios_in stored.sh
     scenarios_in quiet.sh
     scenarios_in upgrade.sh
 }

@@ -72,7 +72,7 @@ public final class RolloutStore {
         }
     }
 
-    private static Rollout read(KeyValue entry) throws CoordinationException.UnsupportedFormatException {
+    static Rollout read(KeyValue entry) throws CoordinationException.UnsupportedFormatException {
         return PreviousRolloutFormat.matches(entry) ? PreviousRolloutFormat.read(entry, FORMAT) : FORMAT.read(entry);
     }
 

@@ -2,14 +2,18 @@ package io.etcdagent.daemon.rollout;
 
 import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 
+import io.etcdagent.daemon.cluster.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.host.files.AtomicFile;
+import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 
@@ -77,13 +81,22 @@ public final class StoredRollouts {
                         .pauseAutomatically(Notice.of("m1 failed."), RolloutFixture.NOW));
     }
 
+    public static Rollout read(KeyValue entry) throws UnsupportedFormatException {
+        return RolloutStore.read(entry);
+    }
+
+    public static List<HistoryEntry> history(Path file) {
+        return new RolloutHistory(file).entries();
+    }
+
+    public static boolean hasEnded(Path file, String id) {
+        return new EndedRollouts(new AtomicFile(file)).contains(id);
+    }
+
     /** Applies the state transitions to a valid rollout, and checks that the results are valid too. */
     public static void exercise(KeyValue entry) {
         assertDoesNotThrow(() -> {
-            Rollout rollout = (PreviousRolloutFormat.matches(entry)
-                            ? PreviousRolloutFormat.read(entry, RolloutStore.FORMAT)
-                            : RolloutStore.FORMAT.read(entry))
-                    .withoutSteps();
+            Rollout rollout = read(entry).withoutSteps();
             rollout.view(Optional.of(RolloutFixture.M1));
             rollout.nextMember(Optional.empty());
 
