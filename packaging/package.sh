@@ -61,7 +61,7 @@ build_deb() {
     for script in postinst prerm postrm; do install -m 0755 "$sources/deb/$script" "$staging/DEBIAN"; done
     [ "$runtime" != native ] || install -m 0755 "$sources/native/preinst" "$staging/DEBIAN"
     [ "$runtime" = native ] || install -m 0644 "$sources/deb/triggers.jvm" "$staging/DEBIAN/triggers"
-    (cd "$staging" && find etc -type f -printf '/%p\n' | sort) | cat - "$sources/deb/conffiles" >"$staging/DEBIAN/conffiles"
+    (cd "$staging" && find etc -type f -printf '/%p\n' | sort) >"$staging/DEBIAN/conffiles"
     (cd "$staging" && find usr -type f -print0 | sort -z | xargs -0 md5sum) >"$staging/DEBIAN/md5sums"
     sed -e "s/@VERSION@/$package_version/" -e "s/@SIZE@/$(installed_kib)/" -e "s/@LIBRARIES@/$(deb_libraries)/" \
         -e "s/@MAINTAINER@/$maintainer/" -e "s|@HOMEPAGE@|$homepage|" -e '/^Homepage: $/d' \

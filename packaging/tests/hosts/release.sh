@@ -8,7 +8,6 @@ scenario_release_upgrade() {
     [ -r "${PREVIOUS_PACKAGE:-}" ] || fail "set PREVIOUS_PACKAGE to the .deb of the previous release" || return 1
     assert for_each_host install_previous_release && assert await_idle_cluster && assert for_each_host enable_guard &&
         assert upgrade_agent host1 || return 1
-    assert [ ! -e "$(host_root host1)/etc/etcd-agent/hooks.d" ] || return 1
     # Each version submits a rollout and recovers a member, beside agents of the other.
     assert roll_and_recover host1 && assert roll_and_recover host2 || return 1
     for name in host2 host3; do assert upgrade_agent "$name" || return 1; done
@@ -29,58 +28,6 @@ scenario_release_unpacked_package() {
             assert restarts_agent host1 exits_with 0 on_host host1 dpkg --configure --pending && assert await_idle_cluster || return 1
     done
     assert [ "$(etcd_pids)" = "$pids" ]
-}
-
-# The hosts use all that this release has removed. The first agent is replaced while its member is down for a hook.
-scenario_release_ignores_removed_features() {
-    local name first pids text
-    expected_down=("${cluster_hosts[@]}")
-    assert for_each_host install_previous_release || return 1
-    assert for_each_host use_removed_features || return 1
-    assert await_idle_cluster || return 1
-    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 --hook wait || return 1
-    assert await_idle_cluster || return 1
-
-    first=$(first_follower)
-    assert on_host "$first" touch /run/hold || return 1
-    assert exits_with 0 ctl host1 rolling-restart --yes --detach --settle 0 --hook wait || return 1
-    assert await 60 on_host "$first" test -e /run/held || return 1
-    assert restarts_agent "$first" install_agent "$first" || return 1
-    assert await 60 member_is_healthy "$first" || return 1
-    assert on_host "$first" rm /run/hold || return 1
-    assert await_idle_cluster || return 1
-    for name in "${cluster_hosts[@]}"; do
-        assert exits_with 0 ctl "$name" rollout || return 1
-        assert output_contains 'was aborted: its hook or window' || return 1
-    done
-    log "$output"
-
-    pids=$(etcd_pids)
-    for name in "${cluster_hosts[@]}"; do
-        [ "$name" = "$first" ] || assert restarts_agent "$name" install_agent "$name" || return 1
-        assert exits_with 0 on_host "$name" journalctl -u etcd-agent -o cat -p warning || return 1
-        for text in hooks.d cluster.key DEFRAGMENT_WINDOW HOOK_TIMEOUT; do assert output_contains "$text is ignored" || return 1; done
-    done
-    log "$(grep 'is ignored' <<<"$output")"
-    assert await_idle_cluster || return 1
-    assert [ "$(etcd_pids)" = "$pids" ] || return 1
-    assert exits_with 0 on_host host1 etcd-agent --check-config || return 1
-    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 || return 1
-    assert exits_with 0 ctl "$first" history || return 1
-    log "$output"
-    assert for_each_host remove_removed_features
-}
-
-use_removed_features() {
-    printf '%s\n' '#!/bin/sh' 'while [ -e /run/hold ]; do touch /run/held; sleep 0.2; done' |
-        on_host "$1" install -m 0755 /dev/stdin /etc/etcd-agent/hooks.d/wait &&
-        on_host "$1" install -m 0600 -o etcd /dev/stdin /etc/etcd-agent/cluster.key <<<'the-cluster-key-of-the-test-hosts' &&
-        add_drop_in "$1" etcd-agent.service '[Service]' 'Environment="ETCD_AGENT_DEFRAGMENT_WINDOW=Sun 02:00-05:00" ETCD_AGENT_HOOK_TIMEOUT=900' &&
-        restarts_agent "$1" on_host "$1" systemctl restart etcd-agent
-}
-
-remove_removed_features() {
-    on_host "$1" sh -c 'rm -r /etc/etcd-agent/hooks.d /etc/etcd-agent/cluster.key /run/systemd/system/etcd-agent.service.d && systemctl daemon-reload'
 }
 
 # The previous release stops a member, and this one starts it. Then the same with the guard's lock for a reboot.
@@ -134,13 +81,8 @@ scenario_release_completes_restore() {
     assert for_each_host install_agent || return 1
     assert clear_breakpoint host1 || return 1
     assert await 120 api_reports host1 /v1/history "\"subject\":\"${backup##*/}\",\"outcome\":\"succeeded\"" || return 1
-    # The previous release has not recorded which backup it restored, so repeating the command cannot continue.
-    assert exits_with 3 restore_with_consent "$backup" || return 1
-    assert output_contains "finish the joins of the earlier restore first: etcd-agentctl --host $ssh_hosts rebuild" || return 1
-    assert exits_with 0 on_all_hosts rebuild --settle 0 --accept-loss host2,host3 || return 1
-    log "$output"
-    assert output_contains 'only joins remain' || return 1
-    has_restored_old_snapshot || return 1
+    restore_completes "$backup" || return 1
+    assert grep -q 'only joins remain' "$hosts_work/restore.out" || return 1
     log "$(remotely history)"
 }
 

@@ -129,9 +129,7 @@ final class RemoteRestart implements ClusterRestart.Login {
                 .limit(1)
                 .map(line -> line.replace(Failure.PREFIX, ""))
                 .toList());
-        if (task.isUpgrade() && agent.node().agentVersion().startsWith("0.5.")) {
-            refusal = refusal.withDetail("An upgrade needs etcd-agent 0.6.0 or later on every host.");
-        } else if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
+        if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
             refusal = refusal.withDetail("Log in as root, or as a user who may run 'sudo etcd-agentctl restart'.");
         }
         throw CommandException.refused(refusal);

@@ -6,7 +6,7 @@ import io.etcdagent.daemon.etcd.model.KeyValue;
 
 /**
  * Reads the rollouts of version 0.5.0, which stay in etcd after an upgrade of the agents. Their additional fields would
- * otherwise pass for the restrictions of a newer version, and block all rollouts. Agents of 0.5.0 can read ours as they are.
+ * otherwise pass for the restrictions of a newer version, and block all rollouts.
  */
 final class PreviousRolloutFormat {
     private PreviousRolloutFormat() {}

@@ -446,13 +446,6 @@ final class RolloutPlanner {
         List<RolloutMemberView> members = plan.view().membersInState(RolloutMemberState.PENDING);
         List<RolloutMemberView> missing;
         try {
-            // Such an agent would take the rollout for an invalid one.
-            if (plan.isConditionalDefragmentation()
-                    && registry.agents().stream()
-                            .anyMatch(agent -> agent.agentVersion().startsWith("0.5."))) {
-                return GateView.fail(
-                        GateId.ALL_AGENTS_RUNNING, "--if-required needs etcd-agent 0.6.0 or later on every host.");
-            }
             List<String> ids =
                     awaitAgents(members.stream().map(RolloutMemberView::id).toList(), deadline);
             missing =

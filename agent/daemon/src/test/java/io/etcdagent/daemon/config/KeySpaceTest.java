@@ -9,9 +9,7 @@ import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner.Section;
 import io.etcdagent.daemon.cluster.coordination.Keys;
-import io.etcdagent.daemon.cluster.coordination.ValueFormat;
 import io.etcdagent.daemon.etcd.model.KeyValue;
-import io.etcdagent.daemon.health.diagnosis.FindingExchange;
 import io.etcdagent.daemon.host.time.SystemTime;
 import java.util.List;
 import java.util.Set;
@@ -141,24 +139,6 @@ class KeySpaceTest {
                 AgentRegistry.FORMAT
                         .read(new KeyValue("agents/a1", json, 1, 1, 1))
                         .memberName());
-    }
-
-    /** An agent of 0.5.0 requires most of these fields, even the empty ones. */
-    @Test
-    void write_registrationAndFinding_keepsFormatOfPreviousRelease() throws Exception {
-        assertWrittenAsRead(AgentRegistry.FORMAT, "agents/a1");
-        assertWrittenAsRead(FindingExchange.FORMAT, "findings/a1");
-    }
-
-    private static <T extends Record> void assertWrittenAsRead(ValueFormat<T> format, String name) throws Exception {
-        String json = SAMPLES.stream()
-                .filter(sample -> sample.name().equals(name))
-                .findFirst()
-                .orElseThrow()
-                .json()
-                .replace("\n", "");
-
-        assertEquals(json, format.write(name, format.read(new KeyValue(name, json, 1, 1, 1))));
     }
 
     @Test

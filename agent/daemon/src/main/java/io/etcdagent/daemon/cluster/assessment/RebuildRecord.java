@@ -18,8 +18,7 @@ import org.jspecify.annotations.Nullable;
  * @param index the last Raft index of the old cluster that the source covered, or 0 if the source came from another
  *     cluster
  * @param sourceClusterId the cluster from which the source came, or null if that is unknown
- * @param backupDigest identifies the restored backup. Only the first member's own file has it, because the agents of 0.5.0
- *     reject a record in etcd with an unknown field
+ * @param backupDigest identifies the restored backup. Only the first member's own file has it
  */
 @Json
 public record RebuildRecord(

@@ -187,7 +187,7 @@ public enum Symptom implements WireEnum {
         };
     }
 
-    /** Keeps the name under which agents of 0.5.0 publish and read {@link #FILES_REPLACED}. */
+    /** {@link #FILES_REPLACED} has another name in the stored format. */
     @Override
     public String wireName() {
         return this == FILES_REPLACED ? "preflight" : WireEnum.super.wireName();

@@ -113,8 +113,8 @@ public final class FindingExchange implements AutoCloseable {
             Symptom.CLOCK_SKEW);
 
     /**
-     * The value stored in etcd. See {@link Finding}. The fields of the first entry are at the top level, because an
-     * agent of 0.5.0 reports a key without them as invalid.
+     * The value stored in etcd. See {@link Finding}. The fields of the first entry are at the top level, where
+     * version 1 of the format requires them.
      *
      * @param since when it was written, in seconds since the epoch
      * @param host the name in etcd's settings, if the member list has none for the member
