@@ -213,7 +213,8 @@ public final class SafeStop {
         moveLeader();
     }
 
-    private void moveLeader() throws OperationAbortedException, InterruptedException {
+    /** Like {@link #transferLeadership}, but enters no phase, so it also serves after the point of no return. */
+    public void moveLeader() throws OperationAbortedException, InterruptedException {
         ClusterView cluster = observer.observeCluster();
         run.recordBaseline(cluster);
         LocalNode node = run.node();

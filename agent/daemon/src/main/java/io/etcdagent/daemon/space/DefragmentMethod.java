@@ -15,7 +15,9 @@ public enum DefragmentMethod implements WireEnum {
     FILE_NOT_REPLACEABLE("the agent cannot replace the database file"),
     PENDING_CHANGES("a restart could apply pending changes"),
     STOP_REFUSED("a restart would be refused"),
-    /** The member's agent has not told its method, as that of 0.5.0 does not. */
+    /** Never planned: etcd was stopped, but did not stay down, as beside a service that requires it and restarts at once. */
+    STARTED_EARLY("another program started it again"),
+    /** The member's agent has not told its method. */
     UNKNOWN("the agent has not said that it can stop etcd");
 
     private final String reason;
@@ -34,6 +36,7 @@ public enum DefragmentMethod implements WireEnum {
     String describeAfterward() {
         return this == OFFLINE
                 ? "etcd was stopped meanwhile, so that clients used the other members."
-                : "etcd stayed online, because " + reason + ". Its clients had to wait.";
+                : (this == STARTED_EARLY ? "etcd was defragmented online" : "etcd stayed online") + ", because "
+                        + reason + ". Its clients had to wait.";
     }
 }

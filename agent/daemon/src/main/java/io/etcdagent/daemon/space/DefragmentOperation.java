@@ -19,6 +19,7 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.GateInput;
 import io.etcdagent.daemon.operation.gates.StopGates;
+import io.etcdagent.daemon.operation.member.MemberStart;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
@@ -143,23 +144,63 @@ public final class DefragmentOperation extends Operation {
     private OperationResult runOffline() throws OperationAbortedException, InterruptedException {
         MemberStatus initialStatus = readStatus();
         run.updateCheckpoint(OperationCheckpoint::asRestart);
-        Optional<String> failure = stop.stopForRestart();
-        if (failure.isEmpty()) {
-            Duration timeout = initialStatus.fullScanTimeout();
-            run.reportProgress("defragmenting " + FileSize.format(initialStatus.dbSize())
-                    + " while etcd is stopped (timeout " + Durations.format(timeout) + ")");
-            try {
-                offline.rewrite(run, timeout);
-            } catch (IOException e) {
-                failure = Optional.of("The database file was kept, because " + FileErrors.describe(e) + ".");
-            }
+        Optional<String> stopFailure = stop.stopForRestart();
+        if (stopFailure.isPresent()) {
+            // A start that arrives during the stop takes the place of its job.
+            return continueOnline(stopFailure.get());
         }
-        OperationResult result = lifecycle.startAndVerify(run, failure.orElse(null));
+        Duration timeout = initialStatus.fullScanTimeout();
+        run.reportProgress("defragmenting " + FileSize.format(initialStatus.dbSize())
+                + " while etcd is stopped (timeout " + Durations.format(timeout) + ")");
+        try {
+            offline.rewrite(run, timeout);
+        } catch (IOException e) {
+            String failure = "The database file was kept, because " + FileErrors.describe(e) + ".";
+            return e instanceof EarlyStartException ? continueOnline(failure) : lifecycle.startAndVerify(run, failure);
+        }
+        return finishRestart(initialStatus, Optional.empty());
+    }
+
+    /**
+     * Defragments an etcd that has not stayed down, under the same record, because another stop would end in the same way.
+     * The checkpoint stays that of a restart, so the record outlasts a crash until the member is healthy.
+     *
+     * @param failure the result if the gates do not allow that
+     */
+    private OperationResult continueOnline(String failure) throws InterruptedException {
+        method = DefragmentMethod.STARTED_EARLY;
+        MemberStart start = lifecycle.newStart(run);
+        start.startIfNotRunning();
+        run.advance(Phase.VERIFY, "waiting for etcd, which another program has started");
+        if (!start.awaitHealthyOrCrashLoop(run.time().after(lifecycle.verifyTimeout()))
+                .isEmpty()) {
+            return lifecycle.startAndVerify(run, failure);
+        }
+        MemberStatus initialStatus;
+        try {
+            stop.moveLeader();
+            initialStatus = readStatus();
+            stop.recheck();
+        } catch (OperationAbortedException e) {
+            OperationResult refusal = e.toResult(run.request().kind());
+            return lifecycle
+                    .startAndVerify(run, failure)
+                    .withDetail("It cannot be defragmented online now: "
+                            + (refusal.gates().isEmpty() ? e.getMessage() : Gate.summary(refusal.gates())));
+        }
+        return finishRestart(
+                initialStatus, defragment(localEtcd.connection(), run.node().label(), initialStatus, run));
+    }
+
+    private OperationResult finishRestart(MemberStatus initialStatus, Optional<String> error)
+            throws InterruptedException {
+        OperationResult result = lifecycle.startAndVerify(run, null);
         if (result.state() != OperationState.SUCCEEDED) {
             return result;
         }
-        DefragmentOutcome outcome = new DefragmentOutcome(initialStatus.dbSize(), readDbSize(), Optional.empty());
-        return result.withNotice(describe(outcome).withDetails(result.notice().details()))
+        DefragmentOutcome outcome = new DefragmentOutcome(initialStatus.dbSize(), readDbSize(), error);
+        Notice notice = describe(outcome).withDetails(result.notice().details());
+        return (outcome.state() == OperationState.SUCCEEDED ? result.withNotice(notice) : result.asFailure(notice))
                 .withSpace(outcome.dbSizeChange().orElse(null));
     }
 

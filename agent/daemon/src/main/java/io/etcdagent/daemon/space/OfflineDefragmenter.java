@@ -94,6 +94,7 @@ public record OfflineDefragmenter(OperationServices services, EtcdTool tool) {
     /**
      * Rewrites the database of the stopped member. Blocks for up to the timeout, but gives up if the cluster needs the member.
      *
+     * @throws EarlyStartException if another program has started etcd
      * @throws IOException if the file may not have been replaced. It is complete in any case
      */
     void rewrite(OperationRun run, Duration timeout) throws IOException, InterruptedException {
@@ -131,7 +132,7 @@ public record OfflineDefragmenter(OperationServices services, EtcdTool tool) {
         try {
             if (!services.localEtcd().unit().state().isDown()
                     || services.lifecycle().mayBeListening()) {
-                throw new IOException("another program has started etcd meanwhile");
+                throw new EarlyStartException();
             }
         } catch (UnitException e) {
             throw new IOException(e.getMessage(), e);

@@ -81,7 +81,7 @@ class OfflineDefragmentationSimulationTest {
 
         assertTrue(
                 cluster.fixture.awaitDuringOperation(host, cluster.fixture.node(host)::isAwaitingLock, "etcd waits"));
-        assertResult(OperationState.FAILED, "another program has started etcd", cluster.awaitResult(host));
+        assertResult(OperationState.SUCCEEDED, "etcd was defragmented online", cluster.awaitResult(host));
         cluster.assertEndsClean();
     }
 
