@@ -34,6 +34,7 @@ import io.etcdagent.daemon.restore.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.restore.RebuildCheck.RebuildEvidence;
 import io.etcdagent.daemon.restore.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.restore.RestoredData.RebuildManifest;
+import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -97,6 +98,9 @@ public final class RebuildOperation extends ResumableOperation {
 
     /** The first corruption found in the source data, or null if there is none or the data has not been checked yet. */
     private @Nullable String corruption;
+
+    /** The cluster that has answered in place of the staged one, if any. The agent does not switch to it. */
+    private @Nullable ClusterId otherCluster;
 
     /** The members of the new cluster, once it is serving. */
     private List<Member> newMembers = List.of();
@@ -431,6 +435,9 @@ public final class RebuildOperation extends ResumableOperation {
         if (!switchToNewCluster(deadline)) {
             return failWithoutData();
         }
+        if (otherCluster != null) {
+            return failWithOtherCluster(otherCluster);
+        }
         run.advance(Phase.VERIFY, "waiting for the member to become healthy");
         List<GateView> failedGates =
                 lifecycle.newStart(run).startAndAwaitHealthy(deadline, observation -> hasLostData());
@@ -465,6 +472,15 @@ public final class RebuildOperation extends ResumableOperation {
         restoredData.deleteStaged();
         return run.fail(Notice.of(run.request().kind().displayName() + " failed.")
                 .withDetail("The data of the new cluster was deleted or replaced before the member became healthy."));
+    }
+
+    private OperationResult failWithOtherCluster(ClusterId answering) {
+        run.timerRenewal().disarm();
+        restoredData.deleteStaged();
+        return run.fail(Notice.of(run.request().kind().displayName() + " failed: etcd does not serve the new data.")
+                .withDetail("It answers as cluster " + answering.hex() + ", which is not the one that was staged.")
+                .withDetail("So etcd's data directory is not the one that the agent sees.")
+                .withNext(localEtcd.spelling().here("To check where etcd keeps its data", Control.SETTINGS)));
     }
 
     /** Builds the final result. The manifest is absent if the agent was restarted during the cleanup. */
@@ -541,24 +557,33 @@ public final class RebuildOperation extends ResumableOperation {
     }
 
     /**
-     * Waits until etcd serves reads, then switches this agent to the new cluster.
+     * Waits until etcd serves reads, then switches this agent to its cluster, if that is the staged one.
      *
      * @return false if the new data was lost
      */
     private boolean switchToNewCluster(Deadline deadline) throws IOException, InterruptedException {
+        // The manifest is gone if the agent was restarted during the cleanup, when the cluster had been checked.
+        Optional<String> staged = restoredData.readManifest().map(RebuildManifest::clusterId);
         Optional<EtcdException> error = run.poller(POLL_INTERVAL)
-                .poll(deadline, () -> hasLostData() ? Optional.empty() : trySwitchToNewCluster(), Optional::isEmpty);
+                .poll(
+                        deadline,
+                        () -> hasLostData() ? Optional.empty() : trySwitchToNewCluster(staged),
+                        Optional::isEmpty);
         if (error.isPresent()) {
             throw new IOException("etcd is not serving reads: " + error.get().getMessage(), error.get());
         }
         return !hasLostData();
     }
 
-    private Optional<EtcdException> trySwitchToNewCluster() {
+    private Optional<EtcdException> trySwitchToNewCluster(Optional<String> staged) {
         try {
             EtcdConnection member = localEtcd.connection();
             member.linearizableRead(CALL_TIMEOUT);
             MemberList members = member.members(CALL_TIMEOUT);
+            if (staged.isPresent() && !staged.get().equals(members.clusterId().hex())) {
+                otherCluster = members.clusterId();
+                return Optional.empty();
+            }
             run.setMember(members.clusterId(), member.status(CALL_TIMEOUT).memberId());
             disarmInheritedAlarms(member, members);
             otherClusters.switchTo(members);
