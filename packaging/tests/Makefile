@@ -27,7 +27,7 @@ ci_alone := hosts-jvm remote-jvm
 long_cpu := packages image image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance disturbances disturbances-1 disturbances-3.6 history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence facts causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 layouts security \
+    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence facts comparison causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 layouts security \
     smoke smoke-13 five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
 # These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
 # more JVM agents.
@@ -244,6 +244,8 @@ disturbances-3.6: $(native) image-tools etcd-3.6
 	$(job) hosts 15 host_tests 600 --etcd 3.6 disturbance_wal_is_deleted disturbance_wal_is_busy
 facts: $(native) image
 	$(job) hosts 12 host_tests 600 --etcd 3.5 --suite facts
+comparison: $(native) image-tools
+	$(job) hosts 35 host_tests 1200 --etcd 3.5 --suite comparison
 history: $(native) image-tools
 	$(job) hosts 25 host_tests 900 --etcd 3.5 --suite history
 restore: $(native) image-tools etcd-3.6

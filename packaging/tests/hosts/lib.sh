@@ -69,6 +69,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/facts.sh"
 # shellcheck source=packaging/tests/hosts/defragment.sh
 . "$lib_directory/defragment.sh"
+# shellcheck source=packaging/tests/hosts/comparison.sh
+. "$lib_directory/comparison.sh"
 # shellcheck source=packaging/tests/hosts/history.sh
 . "$lib_directory/history.sh"
 # shellcheck source=packaging/tests/hosts/runbook.sh

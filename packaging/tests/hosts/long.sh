@@ -431,7 +431,10 @@ scenario_upgrade_host_by_host() {
     new_binaries=$(etcd_directory 3.5) || fail "etcd 3.5 is not available" || return 1
     for name in "${cluster_hosts[@]}"; do
         assert install -D -m 0755 -t "$(host_root "$name")/opt/etcd-3.5" "$new_binaries/etcd" "$new_binaries/etcdctl" || return 1
-        assert exits_with 0 ctl "$name" restart --reason 'etcd 3.5' -- install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/ || return 1
+        # Only "upgrade" may bring the next minor version, so each turn fails, although its member serves.
+        assert exits_with 1 ctl "$name" restart --reason 'etcd 3.5' -- install -m 0755 /opt/etcd-3.5/etcd /opt/etcd-3.5/etcdctl /usr/bin/ || return 1
+        assert output_contains 'has gone from etcd 3.4' || return 1
+        assert member_is_healthy "$name" || return 1
     done
     assert await_idle_cluster || return 1
     assert exits_with 0 ctl host2 members || return 1

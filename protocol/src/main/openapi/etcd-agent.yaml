@@ -1690,6 +1690,14 @@ components:
           type: array
           items: { type: string }
           description: Set if the operation has done its work on the member, but has failed because these services, which depend on etcd, no longer run.
+        losses:
+          type: array
+          items: { type: string }
+          description: |
+            Set if the member runs, but the operation has failed because something no longer works that did before, or
+            because it has missed its aim. The greatest harm comes first. The values include `cluster-id`, `writes`, `alarm`,
+            `roles`, `client-url`, `api`, `minor-version`, `target-version`, `reload-needed`, `settings-not-applied`,
+            `settings-changed`, `next-start` and `services`.
         gates:
           type: array
           description: |

@@ -24,6 +24,7 @@ import org.jspecify.annotations.Nullable;
  * @param repetition set if earlier attempts have ended in the same way without a change, and this one stands for them
  * @param stoppedServices set if the operation has done its work on the member, but has failed because these services,
  *     which depend on etcd, no longer run
+ * @param losses set if the operation has failed in the comparison of before and after: the kinds of what was lost
  */
 @Json
 @RecordBuilder
@@ -50,7 +51,8 @@ public record OperationView(
         @Nullable String subject,
         @Nullable String failure,
         @Nullable Repetition repetition,
-        @Nullable List<String> stoppedServices) {
+        @Nullable List<String> stoppedServices,
+        @Nullable List<String> losses) {
 
     /**
      * A series of attempts.
@@ -78,6 +80,11 @@ public record OperationView(
     /** Returns whether the operation has done its work on the member, even if a service beside it has stopped. */
     public boolean hasDoneItsWork() {
         return state == OperationState.SUCCEEDED || stoppedServices != null;
+    }
+
+    /** Returns whether the operation has failed in the comparison of before and after. */
+    public boolean hasLoss() {
+        return losses != null || stoppedServices != null;
     }
 
     /** Returns whether this is a stop or a guarded job that has no second result. A start may have ended it instead. */

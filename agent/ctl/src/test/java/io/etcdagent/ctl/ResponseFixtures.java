@@ -99,6 +99,7 @@ public final class ResponseFixtures {
                 null,
                 null,
                 null,
+                null,
                 null);
     }
 
@@ -120,6 +121,7 @@ public final class ResponseFixtures {
                 null,
                 targetCluster,
                 skipped,
+                null,
                 null,
                 null,
                 null,

@@ -37,7 +37,7 @@ import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PreflightServices;
-import io.etcdagent.daemon.operation.engine.DependentServices;
+import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.daemon.operation.engine.OperationHistory;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.preflight.PendingRestartCheck;
@@ -170,8 +170,7 @@ public final class Agent implements AutoCloseable {
                 new OperationCatalog(services, upgradeCheck, host.rebootCheck(), replacement, restore, storage, offline)
                         ::specOf,
                 host.bootIdSource(),
-                new DependentServices(
-                        host.unit(), config.stateDirectory().resolve("dependents.json"), config.verifyTimeout(), time),
+                ResultCheck.create(context, services),
                 new OperationHistory(config.stateDirectory().resolve("operations"), monitors.incidents(), time),
                 counters::trackOperation,
                 time);

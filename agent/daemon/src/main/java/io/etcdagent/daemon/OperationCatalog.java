@@ -54,7 +54,7 @@ public record OperationCatalog(
             case STOP, STOP_FOR_COMMAND -> onMember(run -> new StopOperation(run, services));
             case STOP_FOR_UPGRADE -> onMember(run -> new UpgradeStopOperation(run, services, upgradeCheck));
             case STOP_FOR_REBOOT -> onMember(run -> new RebootStopOperation(run, services, rebootCheck));
-            case START -> onMember(run -> new StartOperation(run, services, replacement.participant(), upgradeCheck));
+            case START -> onMember(run -> new StartOperation(run, services, replacement.participant()));
             case GUARD, REBOOT_LOCK -> onMember(run -> new GuardOperation(run, services));
             case DEFRAGMENT -> onMember(run -> new DefragmentOperation(run, services, storage, offline));
             case CLEAR_ALARM -> onMember(run -> new ClearAlarmOperation(run, services, storage));

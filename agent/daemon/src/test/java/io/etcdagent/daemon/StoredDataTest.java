@@ -35,7 +35,7 @@ import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.engine.DependentServices;
+import io.etcdagent.daemon.operation.comparison.DependentServices;
 import io.etcdagent.daemon.operation.engine.OperationHistory;
 import io.etcdagent.daemon.operation.engine.StoredOperations;
 import io.etcdagent.daemon.operation.preflight.MemberSetup;

@@ -117,6 +117,7 @@ class AgentClientTest {
                 null,
                 null,
                 null,
+                null,
                 null);
     }
 

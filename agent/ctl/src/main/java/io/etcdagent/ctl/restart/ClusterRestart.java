@@ -281,9 +281,7 @@ public final class ClusterRestart {
 
     /** Judges by the task's last operation on the host. A boot alone proves nothing: it may be another operator's, or a crash. */
     private ExitCode conclude(Agent agent, @Nullable OperationView last, ExitCode reported) {
-        if (last != null
-                && ((last.kind() == OperationKind.STOP_FOR_REBOOT && !last.skipped())
-                        || last.stoppedServices() != null)) {
+        if (last != null && ((last.kind() == OperationKind.STOP_FOR_REBOOT && !last.skipped()) || last.hasLoss())) {
             agent.showResult(last);
             skipIfOnlyServicesFailed(agent, last);
             return ExitCode.of(last.state());

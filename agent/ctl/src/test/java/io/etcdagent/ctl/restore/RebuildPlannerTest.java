@@ -155,6 +155,7 @@ class RebuildPlannerTest {
                     null,
                     null,
                     null,
+                    null,
                     null);
             return new Candidate(new NamedHost(name), health, dryRun, data);
         }

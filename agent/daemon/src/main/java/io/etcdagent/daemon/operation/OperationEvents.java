@@ -157,9 +157,9 @@ public final class OperationEvents implements MemberStart.ProgressListener {
         source = newSource;
     }
 
-    /** Sets {@link OperationView#stoppedServices}. The value is published with the next event. */
-    public synchronized void setStoppedServices(List<String> names) {
-        view = view.toBuilder().stoppedServices(names).build();
+    /** Sets {@link OperationView#losses} and {@link OperationView#stoppedServices}. They are published with the next event. */
+    public synchronized void setLosses(List<String> losses, @Nullable List<String> stoppedServices) {
+        view = view.toBuilder().losses(losses).stoppedServices(stoppedServices).build();
     }
 
     /** Announces a phase. A client decides which phases are worth a line. */

@@ -84,6 +84,9 @@ public final class OperationRun {
     private final Time.Signal cancelSignal;
     private volatile Runnable cancelCallback = () -> {};
 
+    /** Records what works. Null once it has run. */
+    private @Nullable Runnable beforeFirstChange;
+
     private LocalNode node;
     private OperationCheckpoint checkpoint;
 
@@ -270,10 +273,30 @@ public final class OperationRun {
 
     // Phases
 
+    /** Sets the action that records what works, for the comparison at the end. */
+    public void onFirstChange(Runnable action) {
+        beforeFirstChange = action;
+    }
+
+    /**
+     * Records what works, unless that has been done. Each phase after the gates calls this, so that a refused request
+     * measures nothing, and a wait for the lock cannot outdate the result.
+     */
+    public void recordWhatWorks() {
+        Runnable action = beforeFirstChange;
+        beforeFirstChange = null;
+        if (action != null) {
+            action.run();
+        }
+    }
+
     /** Enters a phase before the point of no return. Aborts the operation if the phase cannot be recorded. */
     public void enterPhase(Phase phase, String message) throws OperationAbortedException {
         if (isCanceled()) {
             throw OperationAbortedException.canceled();
+        }
+        if (phase != Phase.QUEUE && phase != Phase.CHECK) {
+            recordWhatWorks();
         }
         if (request.kind().createsNewMember() && !PhaseRules.isAfterStop(phase)) {
             // Unlike a restart, a replacement can start while etcd is down, and an undo must then leave it down.

@@ -141,6 +141,7 @@ public final class JoinOperation extends MemberReplacement {
                     /* startOnUndo= */ canStart && independent && !host.isEtcdDown(),
                     /* unblockOnUndo= */ canStart);
             run.updateCheckpoint(checkpoint -> checkpoint.withJoin(plan));
+            run.recordWhatWorks();
             run.enterPhase(Phase.QUEUE, "stopping etcd and switching the agent to the cluster to join");
             if (!blocked) {
                 data.blockStart(run.id(), "The join is replacing the data.");

@@ -1,9 +1,7 @@
 package io.etcdagent.daemon.restart;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
-import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
-import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.GateStage;
@@ -21,7 +19,6 @@ import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -30,8 +27,6 @@ import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Objects;
-import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -45,13 +40,10 @@ public final class StartOperation extends Operation {
     private static final Logger log = LoggerFactory.getLogger(StartOperation.class);
 
     private final RebuildParticipant participant;
-    private final UpgradeCheck upgradeCheck;
 
-    public StartOperation(
-            OperationRun run, OperationServices services, RebuildParticipant participant, UpgradeCheck upgradeCheck) {
+    public StartOperation(OperationRun run, OperationServices services, RebuildParticipant participant) {
         super(run, services);
         this.participant = participant;
-        this.upgradeCheck = upgradeCheck;
     }
 
     @Override
@@ -96,6 +88,7 @@ public final class StartOperation extends Operation {
         } catch (CoordinationException e) {
             log.warn("Starting etcd even though the disruption record is unreadable: {}", e.getMessage());
         }
+        run.recordWhatWorks();
         // Write the checkpoint first, so that after a crash here the agent starts etcd instead of keeping it down.
         run.advance(Phase.START, "starting etcd");
         if (stopped == null) {
@@ -105,34 +98,9 @@ public final class StartOperation extends Operation {
                     : result;
         }
         EarlyStart earlyStart = new EarlyStart(run, services, stop);
-        if (!stopped.isContinuedBy(run.request())) {
-            return earlyStart.startAfterStop(stopped);
-        }
-        OperationResult result = earlyStart.startAfterWork(stopped);
-        boolean installed = stopped.kind() == OperationKind.STOP_FOR_UPGRADE
-                && run.request().failure() == null;
-        return installed && result.state() == OperationState.SUCCEEDED
-                ? verifyVersion(result, Objects.requireNonNull(stopped.subject()))
-                : result;
-    }
-
-    /** Fails the start after an upgrade whose command has succeeded without installing the version. */
-    private OperationResult verifyVersion(OperationResult started, String target) {
-        ClusterView cluster = observer.observeCluster();
-        Optional<String> version =
-                cluster.localMember().map(UpgradePath.versions(cluster)::get).map(EtcdVersion::toString);
-        if (version.equals(Optional.of(target))) {
-            return started;
-        }
-        String name = run.node().memberName();
-        return started.asFailure(
-                version.isEmpty()
-                        ? Notice.of(name + " was started, but does not report its version.")
-                                .withNext(NextStep.findCause())
-                        : Notice.of(name + " is healthy, but runs etcd " + version.get() + ", not " + target + ".")
-                                .withDetail("The command has succeeded without installing that version.")
-                                .withDetails(
-                                        upgradeCheck.describeProgram().stream().toList()));
+        return stopped.isContinuedBy(run.request())
+                ? earlyStart.startAfterWork(stopped)
+                : earlyStart.startAfterStop(stopped);
     }
 
     @Override

@@ -68,18 +68,6 @@ public final class UpgradeCheck {
         return currentSettings.get().flatMap(DataCheck::storedClusterVersion);
     }
 
-    /** Says which program the unit runs, for a command that has installed etcd somewhere else. Empty if that is unknown. */
-    public Optional<String> describeProgram() {
-        try {
-            NextStart next = reader.read();
-            return next.sources().wrapper().orElse(next.command()).argv().stream()
-                    .findFirst()
-                    .map(program -> next.unit() + " starts " + program + ".");
-        } catch (UnitException e) {
-            return Optional.empty();
-        }
-    }
-
     /**
      * Returns a failed gate for each finding. May block for several seconds, because it reads the WAL.
      *

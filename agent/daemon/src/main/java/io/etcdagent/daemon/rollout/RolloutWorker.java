@@ -95,9 +95,9 @@ final class RolloutWorker {
         this.stallDetector = new StallDetector(time);
     }
 
-    /** Cancels the current step if possible, because a rollout that cannot be read may have been paused or aborted. */
-    void observeUnreadable() {
-        findOperation().ifPresent(events -> cancel(events.view(), "the rollout cannot be read"));
+    /** Cancels the current step, unless it is past its point of no return. */
+    void cancelStep(String reason) {
+        findOperation().ifPresent(events -> cancel(events.view(), reason));
     }
 
     /** Performs the next action, if one is due. The rollout must have just been read. */
@@ -305,11 +305,13 @@ final class RolloutWorker {
     private void resolveInterruptedStep(Rollout rollout, RolloutMemberView localMember) throws CoordinationException {
         OperationOutcome outcome = readOutcome(rollout);
         String label = Rollout.label(localMember);
-        Optional<OperationView> lostServices = operations.list().stream()
-                .filter(operation -> rollout.id().equals(operation.requestId()) && operation.stoppedServices() != null)
-                .findFirst();
-        if (lostServices.isPresent()) {
-            reportOperation(rollout, localMember, lostServices.get());
+        // Only the latest attempt counts, because a resumed rollout repeats a step that has lost something.
+        Optional<OperationView> withLoss = operations.list().stream()
+                .filter(operation -> rollout.id().equals(operation.requestId()))
+                .findFirst()
+                .filter(OperationView::hasLoss);
+        if (withLoss.isPresent()) {
+            reportOperation(rollout, localMember, withLoss.get());
             return;
         }
         switch (outcome) {

@@ -69,6 +69,7 @@ public final class Rollouts implements AutoCloseable {
     private final PreflightSurvey survey;
 
     private final RolloutHistory localHistory;
+    private final AlarmPause alarmPause;
 
     // Used only by the loop thread.
     private final RolloutWorker worker;
@@ -106,6 +107,7 @@ public final class Rollouts implements AutoCloseable {
                 new EndedRollouts(new AtomicFile(host.stateDirectory().resolve("ended-rollouts")));
         this.localHistory = new RolloutHistory(host.stateDirectory().resolve("rollouts.json"));
         this.node = services.localEtcd()::node;
+        this.alarmPause = new AlarmPause(services.localEtcd()::latestView, services.observer(), time);
         this.loop = new Loop("rollout", this::poll, time);
         this.planner = new RolloutPlanner(store, registry, operations, services, survey, time);
         this.worker = new RolloutWorker(store, registry, operations, services, time, gateTimeout, loop::wake);
@@ -261,7 +263,7 @@ public final class Rollouts implements AutoCloseable {
         Optional<LocalNode> local = node.get();
         return stored.filter(rollout ->
                         local.isEmpty() || rollout.belongsTo(local.get().cluster()))
-                .map(rollout -> rollout.view(store.leader()));
+                .map(rollout -> alarmPause.show(rollout).view(store.leader()));
     }
 
     /** Returns the time since the last poll started, which the watchdog uses to detect a stuck thread. */
@@ -328,7 +330,8 @@ public final class Rollouts implements AutoCloseable {
             lastError = e.getMessage();
             formatError = e instanceof CoordinationException.UnsupportedFormatException ? e.getMessage() : null;
             if (formatError != null) {
-                worker.observeUnreadable();
+                // It may have been paused or aborted.
+                worker.cancelStep("the rollout cannot be read");
             }
         } catch (RuntimeException e) {
             lastError = "Cannot continue the rollout because of an internal error: " + e;
@@ -365,8 +368,12 @@ public final class Rollouts implements AutoCloseable {
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
         // Log each change on every node, so that the history is available everywhere.
         statusLog.info("Rollout status (unverified): {}", rollout.view().message());
-        subscribers.publish(rollout.view(leader));
-        if (local.isPresent()) {
+        Optional<Rollout> paused = alarmPause.findDue(rollout);
+        subscribers.publish(alarmPause.show(rollout).view(leader));
+        if (paused.isPresent()) {
+            worker.cancelStep("writes are refused");
+            store.write(paused.get());
+        } else if (local.isPresent()) {
             worker.advance(rollout, local.get().member(), leader);
         }
     }

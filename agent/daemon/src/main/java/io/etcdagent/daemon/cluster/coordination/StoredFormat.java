@@ -31,6 +31,7 @@ public enum StoredFormat {
     HIGH_WATER_FILE(1),
     BASELINE(1),
     DEPENDENTS(1),
+    BEFORE(1),
     DIVERGENCE(1),
     LAST_GOOD(1),
     REBUILD_FILE(1),

@@ -115,7 +115,7 @@ public final class EtcdSettings {
     }
 
     /** Returns the flag name for a variable. */
-    static String flag(String variable) {
+    public static String flag(String variable) {
         return variable.substring("ETCD_".length()).toLowerCase(Locale.ROOT).replace('_', '-');
     }
 

@@ -174,14 +174,24 @@ public record LocalMember(
      * URLs are omitted, because a proxy accepts connections even while etcd is down.
      */
     public List<URI> listenUrls(URI agentEndpoint) {
-        SourcedValue<List<URI>> clientUrls = settings.urls("listen-client-urls");
         return Stream.concat(
-                        clientUrls.certain() ? clientUrls.value().stream() : Stream.of(agentEndpoint),
-                        settings.urls("listen-peer-urls").value().stream())
-                .map(url -> EtcdSettings.isWildcard(url) || UrlHost.of(url).equals("localhost")
-                        ? URI.create(url.getScheme() + "://127.0.0.1:" + UrlHost.port(url))
-                        : url)
+                        clientListenUrls(agentEndpoint).stream(),
+                        settings.urls("listen-peer-urls").value().stream().map(LocalMember::toConnectable))
                 .toList();
+    }
+
+    /** Like {@link #listenUrls}, without the peer URLs. */
+    public List<URI> clientListenUrls(URI agentEndpoint) {
+        SourcedValue<List<URI>> clientUrls = settings.urls("listen-client-urls");
+        return (clientUrls.certain() ? clientUrls.value().stream() : Stream.of(agentEndpoint))
+                .map(LocalMember::toConnectable)
+                .toList();
+    }
+
+    private static URI toConnectable(URI url) {
+        return EtcdSettings.isWildcard(url) || UrlHost.of(url).equals("localhost")
+                ? URI.create(url.getScheme() + "://127.0.0.1:" + UrlHost.port(url))
+                : url;
     }
 
     /** Returns the advertised peer URLs. */

@@ -123,6 +123,14 @@ public record NextStart(
         return command.isEtcd() && sources.wrapper().isPresent();
     }
 
+    /** Returns the settings in which the next start differs from the running process, as far as both are known. */
+    public List<String> findChangedSettings() {
+        return runningSettings
+                .filter(running -> isComplete())
+                .map(running -> running.findChanges(settings))
+                .orElse(List.of());
+    }
+
     /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */
     public boolean isComplete() {
         return command.isEtcd() && errors.isEmpty() && unreadableFiles.isEmpty();

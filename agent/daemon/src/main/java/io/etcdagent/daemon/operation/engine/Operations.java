@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.PhaseRules;
 import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
+import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
@@ -20,6 +21,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ResumableOperation;
+import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.daemon.operation.engine.OperationRegistry.TrackedOperation;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
@@ -88,7 +90,7 @@ public final class Operations implements AutoCloseable {
     private final GateCheck gateCheck;
 
     private final BootIdSource bootIdSource;
-    private final DependentServices dependents;
+    private final ResultCheck resultCheck;
     private final Function<OperationKind, OperationSpec> specs;
     private final OperationHistory history;
     private final OperationRegistry registry;
@@ -122,7 +124,7 @@ public final class Operations implements AutoCloseable {
             OperationServices services,
             Function<OperationKind, OperationSpec> specs,
             BootIdSource bootIdSource,
-            DependentServices dependents,
+            ResultCheck resultCheck,
             OperationHistory history,
             Function<OperationKind, Consumer<OperationEvent>> listenerFactory,
             Time time) {
@@ -132,7 +134,7 @@ public final class Operations implements AutoCloseable {
         this.starter = services.lifecycle().starter();
         this.gateCheck = services.gates();
         this.bootIdSource = bootIdSource;
-        this.dependents = dependents;
+        this.resultCheck = resultCheck;
         this.specs = specs;
         this.history = history;
         this.listenerFactory = listenerFactory;
@@ -526,11 +528,19 @@ public final class Operations implements AutoCloseable {
                     return;
                 } else {
                     processPendingWork();
+                    forgetMeasurementIfIdle();
                 }
                 wakeUp.await(isIdle() ? IDLE_PASS_INTERVAL : ACTIVE_PASS_INTERVAL);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
+        }
+    }
+
+    /** A measurement belongs to one maintenance, and says nothing about the next. */
+    private void forgetMeasurementIfIdle() {
+        if (pendingWork() instanceof PendingWork.None) {
+            resultCheck.forget();
         }
     }
 
@@ -579,8 +589,12 @@ public final class Operations implements AutoCloseable {
             }
             // The planner knows only this host, and would contradict the client that coordinates a rebuild.
             result = isCoordinated(request) ? result : withPlan(result, tracked.view());
-            if (affectsDependents(request) && endsMaintenance(result)) {
-                result = dependents.verify(result, result.state() == OperationState.SUCCEEDED, tracked.events());
+            if (isCompared(request) && endsMaintenance(result)) {
+                result = compare(
+                        result,
+                        result.state() == OperationState.SUCCEEDED,
+                        Optional.of(operation.run.node().cluster()),
+                        tracked.events());
             }
             registry.complete(tracked, result);
         } finally {
@@ -637,8 +651,11 @@ public final class Operations implements AutoCloseable {
 
     private OperationResult runOperation(Operation operation) throws InterruptedException {
         try {
-            if (affectsDependents(operation.run.request())) {
-                dependents.remember(/* continuing= */ !(pendingWork() instanceof PendingWork.None));
+            OperationRequest request = operation.run.request();
+            // A resumed operation has touched the member already.
+            if (isCompared(request) && !operation.run.checkpoint().isCommittedMembershipChange()) {
+                forgetMeasurementIfIdle();
+                operation.run.onFirstChange(() -> resultCheck.recordBefore(request));
             }
             return operation.execute();
         } catch (RuntimeException e) {
@@ -648,10 +665,20 @@ public final class Operations implements AutoCloseable {
         }
     }
 
-    private static boolean affectsDependents(OperationRequest request) {
-        OperationKind kind = request.kind();
-        return !request.dryRun()
-                && (kind.stopsEtcd() || kind == OperationKind.START || kind == OperationKind.DEFRAGMENT);
+    private static boolean isCompared(OperationRequest request) {
+        return !request.dryRun() && ResultCheck.covers(request.kind());
+    }
+
+    /** Ends a procedure in the comparison of before and after. See {@link ResultCheck#verify}. */
+    private OperationResult compare(
+            OperationResult result, boolean done, Optional<ClusterId> cluster, OperationEvents events)
+            throws InterruptedException {
+        try {
+            return resultCheck.verify(result, done, cluster, events);
+        } catch (RuntimeException e) {
+            log.error("The comparison of before and after failed with an internal error", e);
+            return result.asFailure(internalError("The check of the result", e));
+        }
     }
 
     /** Returns false if a later operation, or crash recovery, has yet to bring the member back. */
@@ -797,13 +824,13 @@ public final class Operations implements AutoCloseable {
             throws InterruptedException {
         OperationResult result = OperationHistory.resultAfterAgentRestart(events.view(), checkpoint, pending);
         if (checkpoint != null && !checkpoint.isRunning()) {
-            if (dependents.expectsAny() && !checkpoint.kind().isGuard()) {
+            if (resultCheck.isPending() && ResultCheck.covers(checkpoint.kind())) {
                 // This can take minutes, during which a rollout must not take its step for done.
                 setPendingWork(new PendingWork.Cleanup(
-                        Notice.of("The agent is checking the services that depend on etcd."), /* done= */ true));
+                        Notice.of("The agent is checking that everything still works."), /* done= */ true));
                 boolean done = result.state() == OperationState.SUCCEEDED
                         || checkpoint.outcome() == OperationOutcome.RESTARTED;
-                result = dependents.verify(result, done, events);
+                result = compare(result, done, Optional.empty(), events);
             }
             events.complete(checkpoint.phase(), result);
         } else if (checkpoint != null

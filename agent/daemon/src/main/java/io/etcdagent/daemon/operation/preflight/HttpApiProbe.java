@@ -24,7 +24,7 @@ import org.slf4j.LoggerFactory;
  * Tests the HTTP APIs of one run of the local etcd: the JSON gateway once, and the v2 API for as long as it answers.
  * An inconclusive response is no warning. Not thread-safe.
  */
-final class HttpApiProbe {
+public final class HttpApiProbe {
     private static final Logger log = LoggerFactory.getLogger(HttpApiProbe.class);
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
     private static final String GATEWAY_SETTING = "enable-grpc-gateway";
@@ -54,7 +54,7 @@ final class HttpApiProbe {
     private OptionalInt gatewayStatus = OptionalInt.empty();
     private int v2Status = HttpURLConnection.HTTP_OK;
 
-    HttpApiProbe(EtcdHttp http) {
+    public HttpApiProbe(EtcdHttp http) {
         this.http = http;
     }
 
@@ -67,21 +67,30 @@ final class HttpApiProbe {
                 || (settings.isSet(GATEWAY_SETTING) && !settings.isEnabled(GATEWAY_SETTING))) {
             return Optional.empty();
         }
-        // No request is made, because etcd could then keep retrying its own connection, and log each rejection.
         if (rejectsOwnCertificate(member, url)) {
             return Optional.of(GatewayFault.SERVER_ONLY_CERTIFICATE);
+        }
+        // With authentication, a working gateway refuses a request without a token, or a certificate with a CN.
+        return switch (gatewayStatus(member, version)) {
+            case HttpURLConnection.HTTP_NOT_FOUND -> Optional.of(GatewayFault.OFF);
+            case HttpURLConnection.HTTP_UNAVAILABLE -> Optional.of(GatewayFault.CANNOT_CONNECT);
+            default -> Optional.empty();
+        };
+    }
+
+    /** Returns the HTTP status of the gateway, or 0 without a response. The member must have {@link #findHttpUrl}. */
+    public int gatewayStatus(LocalMember member, String version) {
+        URI url = findHttpUrl(member).orElseThrow();
+        // No request is made, because etcd could then keep retrying its own connection, and log each rejection.
+        if (rejectsOwnCertificate(member, url)) {
+            return HttpURLConnection.HTTP_UNAVAILABLE;
         }
         if (gatewayStatus.isEmpty()) {
             // Even a learner, or a member without a leader, answers this request.
             String path = (version.startsWith("3.3.") ? "/v3beta" : "/v3") + "/maintenance/status";
             gatewayStatus = OptionalInt.of(request(url, path, "{}").status());
         }
-        // With authentication, a working gateway refuses a request without a token, or a certificate with a CN.
-        return switch (gatewayStatus.getAsInt()) {
-            case HttpURLConnection.HTTP_NOT_FOUND -> Optional.of(GatewayFault.OFF);
-            case HttpURLConnection.HTTP_UNAVAILABLE -> Optional.of(GatewayFault.CANNOT_CONNECT);
-            default -> Optional.empty();
-        };
+        return gatewayStatus.getAsInt();
     }
 
     /** Returns whether the gateway, a client of its own etcd, has to present a certificate that is only for servers. */
@@ -97,7 +106,7 @@ final class HttpApiProbe {
     }
 
     /** Returns whether the v2 API has keys, or users that protect them. The read adds nothing to the Raft log. */
-    boolean hasV2Data(LocalMember member) {
+    public boolean hasV2Data(LocalMember member) {
         URI url = findHttpUrl(member).orElse(null);
         boolean hasKeys = false;
         if (url != null && v2Status == HttpURLConnection.HTTP_OK) {
@@ -111,13 +120,18 @@ final class HttpApiProbe {
         return hasKeys || v2Status == HttpURLConnection.HTTP_UNAUTHORIZED;
     }
 
+    /** Returns the HTTP status that {@link #hasV2Data} has last got. */
+    public int v2Status() {
+        return v2Status;
+    }
+
     /** Returns whether {@link #hasV2Data} has found that etcd does not serve the v2 API. */
     boolean isV2Off() {
         return v2Status == HttpURLConnection.HTTP_NOT_FOUND;
     }
 
     /** Returns where etcd serves HTTP. With listen-client-http-urls, its other client URLs serve only gRPC. */
-    private static Optional<URI> findHttpUrl(LocalMember member) {
+    public static Optional<URI> findHttpUrl(LocalMember member) {
         List<URI> urls = member.settings().urls("listen-client-http-urls").value();
         return member.endpoint().map(SourcedValue::value).map(endpoint -> {
             URI url = urls.isEmpty() ? endpoint : urls.get(0);

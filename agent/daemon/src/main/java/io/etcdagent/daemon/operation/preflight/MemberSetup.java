@@ -214,6 +214,14 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
         return part != null && part.origin().equals(program.toString());
     }
 
+    /** Returns whether etcd works with the same settings in a later setup. It ignores the bootstrap settings. */
+    public boolean hasSameSettings(MemberSetup later) {
+        return findChanges(later).stream()
+                .map(Change::item)
+                .noneMatch(item -> item.kind() == ConfigItem.Kind.SETTING
+                        && !EtcdSettings.isBootstrapSetting(EtcdSettings.flag(item.variable())));
+    }
+
     /** Returns settings that consist of one printable setting, as far as its value was saved. */
     public EtcdSettings recall(String name) {
         Part part = parts.get(ConfigItem.setting(name).key());

@@ -116,9 +116,7 @@ public final class PendingRestartCheck {
         } catch (IOException e) {
             errors.add(accessError(e));
         }
-        List<String> changedSettings = comparableSettings(nextStart)
-                .map(running -> running.findChanges(nextStart.settings()))
-                .orElse(List.of());
+        List<String> changedSettings = nextStart.findChangedSettings();
         if (!changedSettings.isEmpty()) {
             reasons.add("the settings have changed (" + String.join(", ", changedSettings) + ")");
         }

@@ -33,6 +33,10 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.ResumableOperation;
+import io.etcdagent.daemon.operation.comparison.DependentServices;
+import io.etcdagent.daemon.operation.comparison.FixedMeter;
+import io.etcdagent.daemon.operation.comparison.Measurement;
+import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
@@ -218,8 +222,13 @@ public final class TestEngine {
                 services(),
                 newCatalog()::specOf,
                 () -> EngineFixture.BOOT_ID,
-                new DependentServices(
-                        services().localEtcd().unit(), historyDirectory.resolve("dependents"), Duration.ZERO, time),
+                new ResultCheck(
+                        new FixedMeter(Measurement.UNKNOWN),
+                        new DependentServices(
+                                localEtcd.unit(), historyDirectory.resolve("dependents"), Duration.ZERO, time),
+                        localEtcd.spelling(),
+                        historyDirectory.resolve("before"),
+                        time),
                 new OperationHistory(historyDirectory, new NoIncidents(), time),
                 kind -> event -> {},
                 time);

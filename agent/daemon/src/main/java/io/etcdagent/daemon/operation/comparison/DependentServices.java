@@ -1,9 +1,8 @@
-package io.etcdagent.daemon.operation.engine;
+package io.etcdagent.daemon.operation.comparison;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.StateFile;
-import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.EtcdUnit.Dependent;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -11,9 +10,6 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationEvents;
-import io.etcdagent.daemon.operation.OperationResult;
-import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.Notice;
 import io.etcdagent.systemd.UnitName;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -25,11 +21,10 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Finds the services that depend on etcd and have not survived an operation. The agent never stops them, but one may
- * exit without etcd, be broken by the caller's command, or not start at boot. That fails the operation, so that the same
- * work is not done on the other hosts. The agent may not start them.
+ * exit without etcd, be broken by the caller's command, or not start at boot. The agent may not start them.
  *
  * <p>The list is saved, because a maintenance spans several operations, and the agent may be upgraded in between.
- * Confined to the worker thread of {@link Operations}.
+ * Confined to the thread that runs the operations.
  */
 public final class DependentServices {
     private static final Logger log = LoggerFactory.getLogger(DependentServices.class);
@@ -70,70 +65,46 @@ public final class DependentServices {
                 .orElse(List.of());
     }
 
-    /**
-     * Notes which services run before an operation.
-     *
-     * @param continuing whether the operation continues an earlier one, whose services are then still expected
-     */
-    void remember(boolean continuing) {
-        List<String> earlier = continuing ? expected : List.of();
+    /** Notes which services run before an operation. Those of an earlier operation of the maintenance stay expected. */
+    void remember() {
         try {
             List<Dependent> active =
                     unit.dependents().stream().filter(Dependent::active).toList();
             // A service that was restarted since the earlier operation has yet to show that it stays up.
-            previous = continuing ? previous : active;
-            expect(Stream.concat(earlier.stream(), active.stream().map(Dependent::name))
+            previous = expectsAny() ? previous : active;
+            expect(Stream.concat(expected.stream(), active.stream().map(Dependent::name))
                     .distinct()
                     .sorted()
                     .toList());
         } catch (UnitException e) {
             log.warn("Cannot list the services that depend on etcd: {}", e.getMessage());
-            expect(earlier);
         }
     }
 
-    /** Returns whether {@link #verify} has any service to check. */
+    void forget() {
+        expect(List.of());
+    }
+
+    /** Returns whether {@link #findStopped} has any service to check. */
     boolean expectsAny() {
         return !expected.isEmpty();
     }
 
     /**
-     * Fails a result if a service no longer runs, once. While etcd is down, that is left to a later operation, because
+     * Returns the services that no longer run, once. While etcd is down, that is left to a later operation, because
      * starting them would start etcd too.
      *
-     * @param done whether the member's own work is done. Otherwise the services are named, but not waited for
+     * @param done whether the member's own work is done. Otherwise the services are not waited for
      */
-    OperationResult verify(OperationResult result, boolean done, OperationEvents events) throws InterruptedException {
-        List<String> stopped;
-        try {
-            UnitState etcd = expectsAny() ? unit.state() : null;
-            if (etcd == null || etcd.isDown()) {
-                return result;
-            }
-            // A service may be waiting for an etcd that is not ready.
-            stopped = done && etcd.isActive() ? awaitServices(events) : findMissing(unit.dependents());
-        } catch (UnitException e) {
-            Notice notice =
-                    result.notice().withDetail("Cannot check the services that depend on etcd: " + e.getMessage());
-            return done ? result.asFailure(notice) : result.withNotice(notice);
+    List<String> findStopped(boolean done, OperationEvents events) throws UnitException, InterruptedException {
+        UnitState etcd = expectsAny() ? unit.state() : null;
+        if (etcd == null || etcd.isDown()) {
+            return List.of();
         }
-        expect(List.of());
-        if (stopped.isEmpty()) {
-            return result;
-        }
-        String fact = String.join(", ", stopped) + " ran on " + events.view().memberName() + " before, but no longer "
-                + (stopped.size() == 1 ? "does." : "do.");
-        NextStep start = NextStep.here(
-                stopped.size() == 1 ? "To start it" : "To start them", UnitSpelling.startServices(stopped));
-        if (!done) {
-            return result.withNotice(result.notice().withDetail(fact).withNext(start));
-        }
-        events.setStoppedServices(stopped);
-        return result.asFailure(Notice.of(fact)
-                .withDetail(result.notice().summary())
-                .withDetails(result.notice().details())
-                .withNext(start)
-                .withNext(result.notice().next()));
+        // A service may be waiting for an etcd that is not ready.
+        List<String> stopped = done && etcd.isActive() ? awaitServices(events) : findMissing(unit.dependents());
+        forget();
+        return stopped;
     }
 
     /** Waits until each expected service has stopped or has stayed up, and returns those that have not stayed up. */

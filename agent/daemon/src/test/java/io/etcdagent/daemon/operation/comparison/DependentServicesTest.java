@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation.engine;
+package io.etcdagent.daemon.operation.comparison;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
@@ -8,13 +8,16 @@ import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.engine.EngineFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.LongFunction;
 import org.junit.jupiter.api.Test;
@@ -60,45 +63,55 @@ class DependentServicesTest {
     private ActiveState etcd = ActiveState.ACTIVE;
 
     /** Each call stands for a restart of the agent. */
-    private DependentServices load() {
+    private ResultCheck load() {
         FakeUnit unit = new FakeUnit(() -> FakeUnit.state(etcd, "run")) {
             @Override
             public List<Dependent> dependents() {
                 return services.apply(Duration.ofNanos(nanos.get()).toSeconds());
             }
         };
-        return new DependentServices(unit, directory.resolve("dependents.json"), TIMEOUT, time);
+        return new ResultCheck(
+                new FixedMeter(Measurement.UNKNOWN),
+                new DependentServices(unit, directory.resolve("dependents.json"), TIMEOUT, time),
+                unit.spelling(),
+                directory.resolve("before.json"),
+                time);
+    }
+
+    private static void begin(ResultCheck check) {
+        check.forget();
+        check.recordBefore(OperationRequest.of(OperationKind.STOP));
     }
 
     private OperationResult verifyAfter(LongFunction<List<Dependent>> later) throws InterruptedException {
-        DependentServices dependents = load();
-        dependents.remember(false);
+        ResultCheck dependents = load();
+        begin(dependents);
         services = later;
-        return dependents.verify(DONE, true, events);
+        return dependents.verify(DONE, true, Optional.empty(), events);
     }
 
     @Test
     void verify_serviceExitsDuringMaintenance_failsOnceEtcdRuns() throws InterruptedException {
-        load().remember(false);
+        begin(load());
         etcd = ActiveState.INACTIVE;
         services = second -> List.of(B);
-        assertEquals(DONE, load().verify(DONE, true, events));
-        load().remember(true);
+        assertEquals(DONE, load().verify(DONE, true, Optional.empty(), events));
+        load().recordBefore(OperationRequest.of(OperationKind.START));
         etcd = ActiveState.ACTIVE;
 
-        OperationResult result = load().verify(DONE, true, events);
+        OperationResult result = load().verify(DONE, true, Optional.empty(), events);
 
         assertEquals(OperationState.FAILED, result.state());
         assertEquals(
                 "a.service ran on m1 before, but no longer does. Done. To start it: systemctl start a.service",
                 result.message());
         assertEquals(List.of("a.service"), events.view().stoppedServices());
-        assertEquals(DONE, load().verify(DONE, true, events));
+        assertEquals(DONE, load().verify(DONE, true, Optional.empty(), events));
     }
 
     @Test
     void verify_serviceWasStoppedBetweenUnrelatedOperations_succeeds() throws InterruptedException {
-        load().remember(false);
+        begin(load());
         services = second -> List.of(B);
 
         assertEquals(DONE, verifyAfter(services));
