@@ -35,14 +35,14 @@ final class ThreadPools implements AutoCloseable {
     /** Runs parallel requests to members. */
     final ExecutorService probeExecutor = newCachedPool("probe");
 
-    /** Handles control socket requests from callers with full access, and the metrics port. */
+    /** Handles quick control socket requests from callers with full access, and the metrics port. */
     final ThreadPoolExecutor workerExecutor = HttpServer.newWorkerPool(WORKER_THREADS, MAX_QUEUED_REQUESTS, "worker");
 
-    /** Handles control socket requests from read-only callers. */
+    /** Handles quick control socket requests from read-only callers. */
     final ThreadPoolExecutor observerExecutor =
             HttpServer.newWorkerPool(OBSERVER_THREADS, MAX_QUEUED_REQUESTS, "observer");
 
-    /** Writes streaming responses: etcd data and event subscriptions. */
+    /** Handles slow requests, and writes streaming responses: etcd data and event subscriptions. */
     final ExecutorService streamExecutor = newCachedPool("stream");
 
     /** Creates a bounded pool without a queue, whose idle threads exit. */

@@ -73,15 +73,18 @@ public final class AgentRoutes {
 
     public List<Route> routes() {
         return List.of(
-                route(Method.GET, Routes.HEALTH, Role.OBSERVE, Routes.JSON, this::health),
+                route(Method.GET, Routes.HEALTH, Role.OBSERVE, Routes.JSON, this::health)
+                        .slowIf(Request::hasQuery),
                 text("/livez", TEXT, request -> "ok\n"),
                 text("/readyz", TEXT, request -> readiness()),
                 metrics(agent.metrics()),
-                get(Routes.MEMBERS, request -> agent.health().members()),
-                get(Routes.HISTORY, request -> agent.health().history()),
-                get(Routes.DIAGNOSIS, request -> LogAccess.filter(agent.health().diagnosis(), request.caller())),
-                get(Routes.ALARMS, request -> agent.locks().alarms()),
-                get(Routes.LOCK, request -> agent.locks().lock()),
+                slow(get(Routes.MEMBERS, request -> agent.health().members())),
+                slow(get(Routes.HISTORY, request -> agent.health().history())),
+                slow(get(
+                        Routes.DIAGNOSIS,
+                        request -> LogAccess.filter(agent.health().diagnosis(), request.caller()))),
+                slow(get(Routes.ALARMS, request -> agent.locks().alarms())),
+                slow(get(Routes.LOCK, request -> agent.locks().lock())),
                 mutating(
                         Method.POST,
                         Routes.UNLOCK,
@@ -94,15 +97,15 @@ public final class AgentRoutes {
                                 .decide(
                                         RequestParser.read(request, GuardRequest.class),
                                         request.caller().requester())),
-                route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation),
+                slow(route(Method.POST, Routes.OPERATIONS, Role.OPERATE, Routes.JSON, this::startOperation)),
                 get(
                         Routes.OPERATIONS,
                         request -> new OperationsView(agent.operations().operations())),
                 get(OPERATION, request -> agent.operations().operation(request.pathVariable("id"))),
                 events(OPERATION + Routes.EVENTS, this::operationEvents),
                 mutating(Method.DELETE, OPERATION, request -> agent.operations().cancel(request.pathVariable("id"))),
-                route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout),
-                get(Routes.ROLLOUT, request -> agent.rollouts().rollout()),
+                slow(route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout)),
+                slow(get(Routes.ROLLOUT, request -> agent.rollouts().rollout())),
                 changeRollout(Routes.PAUSE_ROLLOUT, RolloutState.PAUSED),
                 changeRollout(Routes.RESUME_ROLLOUT, RolloutState.RUNNING),
                 changeRollout(Routes.ABORT_ROLLOUT, RolloutState.ABORTED),
@@ -110,9 +113,9 @@ public final class AgentRoutes {
                         Routes.ROLLOUT_EVENTS,
                         request -> new Response.Events<RolloutView>(agent.rollouts()::followRollout)),
                 // The first matching route wins, so the route by ID must follow that of the current rollout.
-                get(ROLLOUT_BY_ID, request -> agent.rollouts().rollout(request.pathVariable("id"))),
+                slow(get(ROLLOUT_BY_ID, request -> agent.rollouts().rollout(request.pathVariable("id")))),
                 get(Routes.BACKUPS, request -> agent.backups().get()),
-                route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup),
+                slow(route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup)),
                 route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, Routes.JSON_LINES, AgentRoutes::keys),
@@ -165,12 +168,17 @@ public final class AgentRoutes {
         return new Route(method, path, role, mediaType, request -> call(() -> handler.handle(request)));
     }
 
+    /** Marks a route that waits for etcd, the disk or another program. It gets threads of its own. */
+    private static Route slow(Route route) {
+        return route.slowIf(request -> true);
+    }
+
     private Route get(String path, Handler<Record> handler) {
         return route(Method.GET, path, Role.OBSERVE, Routes.JSON, request -> document(200, handler.handle(request)));
     }
 
     private Route mutating(Method method, String path, Handler<Record> handler) {
-        return route(method, path, Role.OPERATE, Routes.JSON, request -> document(200, handler.handle(request)));
+        return slow(route(method, path, Role.OPERATE, Routes.JSON, request -> document(200, handler.handle(request))));
     }
 
     private static Route text(String path, String mediaType, Handler<String> handler) {

@@ -57,7 +57,7 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     /** How long to wait for another attempt to read the rollout, or for the registration. */
     private static final Duration ETCD_TIMEOUT = Duration.ofMillis(500);
 
-    /** Limits the number of requests waiting for a refresh, so that they cannot exhaust the worker threads. */
+    /** Limits the number of requests waiting for a refresh, so that the others get the latest report at once. */
     private final Semaphore refreshPermits = new Semaphore(2);
 
     /** Limits the number of requests waiting for a diagnosis, for the same reason. */

@@ -78,14 +78,25 @@ public final class FakeAgentApi
     /** Runs inside {@link #members}, so that a test can make that call block or throw. */
     public volatile Runnable onMembers = () -> {};
 
+    /** Runs inside the other reads that wait for etcd or the disk. */
+    public volatile Runnable onSlowRead = () -> {};
+
+    /** Runs inside {@link #health}. */
+    public volatile Runnable onHealth = () -> {};
+
+    /** Runs at the beginning of {@link #start}. */
+    public volatile Runnable onStart = () -> {};
+
     @Override
     public HealthReport freshHealth() {
+        onSlowRead.run();
         refreshCount.incrementAndGet();
         return health();
     }
 
     @Override
     public HealthReport health() {
+        onHealth.run();
         return health;
     }
 
@@ -121,16 +132,19 @@ public final class FakeAgentApi
 
     @Override
     public DiagnosisReport diagnosis() {
+        onSlowRead.run();
         return Samples.DIAGNOSIS;
     }
 
     @Override
     public AlarmsView alarms() {
+        onSlowRead.run();
         return Samples.ALARMS;
     }
 
     @Override
     public LockView lock() {
+        onSlowRead.run();
         return Samples.LOCK;
     }
 
@@ -145,6 +159,7 @@ public final class FakeAgentApi
     @Override
     public OperationView start(OperationRequest request, Optional<IdempotencyKey> key, Caller caller)
             throws ApiException {
+        onStart.run();
         startCalls.add(new StartCall(request, key, caller));
         if (request.allowOutage()) {
             throw new ApiException(ProblemType.REFUSED_BY_GATE.toProblem(

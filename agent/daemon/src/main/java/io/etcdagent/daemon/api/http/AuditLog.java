@@ -57,6 +57,10 @@ public final class AuditLog {
         }
     }
 
+    void recordAbandoned(Request request) {
+        recordStream(request, "not begun, because the caller had disconnected");
+    }
+
     /** Logs a request that could not be parsed, because it may have been a mutating request. */
     void recordMalformed(Caller caller, Problem problem) {
         if (rateLimiter.tryAcquire(rateLimitKey(caller))) {

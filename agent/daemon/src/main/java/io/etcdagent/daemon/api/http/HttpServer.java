@@ -13,8 +13,10 @@ import io.netty.handler.timeout.WriteTimeoutHandler;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import io.netty.util.concurrent.EventExecutor;
 import java.time.Duration;
+import java.util.HashMap;
 import java.util.LinkedHashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ArrayBlockingQueue;
@@ -38,7 +40,7 @@ public final class HttpServer implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(HttpServer.class);
 
     private static final int KIB = 1024;
-    private static final int MAX_REQUEST_LINE_BYTES = 8 * KIB;
+    static final int MAX_REQUEST_LINE_BYTES = 8 * KIB;
     private static final int MAX_HEADER_BYTES = 8 * KIB;
     static final int MAX_BODY_BYTES = 64 * KIB;
 
@@ -53,6 +55,19 @@ public final class HttpServer implements AutoCloseable {
 
     private static final int WORKER_KEEP_ALIVE_SECONDS = 10;
 
+    /** How many requests of one slow route run at once, for operators and for all other callers. */
+    static final int MAX_RUNNING_PER_ROUTE = 4;
+
+    private static final int MAX_OBSERVERS_PER_ROUTE = 2;
+
+    /** Slow reads leave one in this many connections free, because a waiting request is never evicted. */
+    private static final int RESERVED_CONNECTIONS_DIVISOR = 16;
+
+    private record QueueKey(Router.Route route, boolean forOperators) {}
+
+    /** Confined to the event loop. */
+    private final Map<QueueKey, RouteQueue> routeQueues = new HashMap<>();
+
     private final Service service;
     private final Limits limits;
     private final LogRateLimiter rejectionLogLimiter;
@@ -65,9 +80,10 @@ public final class HttpServer implements AutoCloseable {
     /**
      * The router and the executors that handle requests.
      *
-     * @param operatorPool handles requests from operators. If it is full, requests fail with {@link ProblemType#BUSY}
-     * @param observerPool handles requests from all other callers, so that they cannot delay operators
-     * @param streamPool writes streamed bodies and subscribes to events. {@link Limits} bounds its concurrency
+     * @param operatorPool handles the quick requests of operators. If it is full, requests fail with {@link ProblemType#BUSY}
+     * @param observerPool handles those of all other callers, so that they cannot delay operators
+     * @param streamPool handles slow requests, writes streamed bodies and subscribes to events. {@link RouteQueue} and
+     *     {@link Limits} bound its concurrency
      */
     record Service(Router router, Executor operatorPool, Executor observerPool, Executor streamPool) {
 
@@ -214,6 +230,28 @@ public final class HttpServer implements AutoCloseable {
         if (connections.remove(connection)) {
             connections.add(connection);
         }
+    }
+
+    /** Returns where the caller's requests for a slow route wait. Must be called on the event loop. */
+    RouteQueue queueOf(Router.Route route, Caller caller) {
+        return routeQueues.computeIfAbsent(
+                new QueueKey(route, caller.role() == Role.OPERATE),
+                key -> new RouteQueue(
+                        service.streamPool(), key.forOperators() ? MAX_RUNNING_PER_ROUTE : MAX_OBSERVERS_PER_ROUTE));
+    }
+
+    /** Returns whether one more slow read leaves connections for other requests. Must be called on the event loop. */
+    boolean admitsSlowRead(Caller caller) {
+        return leavesReserve(limits.maxConnections(), handler -> true)
+                && leavesReserve(limits.maxConnectionsPerClient(), handler -> handler.belongsTo(caller));
+    }
+
+    private boolean leavesReserve(int max, Predicate<RequestHandler> filter) {
+        long slow = connections.stream()
+                .filter(filter)
+                .filter(RequestHandler::hasSlowRequest)
+                .count();
+        return slow < max - max / RESERVED_CONNECTIONS_DIVISOR;
     }
 
     /**

@@ -103,7 +103,7 @@ public final class Request {
         return Optional.ofNullable(headers.get(name));
     }
 
-    boolean hasQuery() {
+    public boolean hasQuery() {
         return !query.isEmpty();
     }
 

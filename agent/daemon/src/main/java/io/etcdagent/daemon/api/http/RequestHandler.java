@@ -27,6 +27,7 @@ import io.netty.handler.codec.http.HttpResponseStatus;
 import io.netty.handler.codec.http.HttpUtil;
 import io.netty.handler.codec.http.HttpVersion;
 import io.netty.handler.codec.http.LastHttpContent;
+import io.netty.handler.codec.http.TooLongHttpLineException;
 import io.netty.handler.timeout.IdleState;
 import io.netty.handler.timeout.IdleStateEvent;
 import io.netty.util.concurrent.Future;
@@ -60,6 +61,9 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
 
     private boolean requestInFlight;
     private @Nullable ResponseStream stream;
+
+    /** While a slow request waits or runs, takes it out of its queue. */
+    private @Nullable Runnable withdrawSlowRequest;
 
     /** Whether the client accepts chunked responses, which HTTP/1.0 clients do not. */
     private boolean supportsChunked = true;
@@ -146,6 +150,10 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
         return !requestInFlight;
     }
 
+    boolean hasSlowRequest() {
+        return withdrawSlowRequest != null;
+    }
+
     /** Returns whether a stream that matches the filter is in progress. */
     boolean isStreaming(Predicate<Response> filter) {
         return stream != null && filter.test(stream.response());
@@ -190,6 +198,10 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     /** Returns an error message if the request is malformed. */
     private static Optional<String> validate(HttpRequest httpRequest) {
         Throwable cause = httpRequest.decoderResult().cause();
+        if (cause instanceof TooLongHttpLineException) {
+            return Optional.of("The request's URL exceeds the agent's limit of " + HttpServer.MAX_REQUEST_LINE_BYTES
+                    + " bytes. To read a key with a longer name, list the keys with a shorter prefix of it.");
+        }
         if (cause != null) {
             return Optional.of("Malformed HTTP/1.1 request: " + cause.getMessage());
         }
@@ -210,18 +222,41 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     }
 
     private void dispatch(Request request) {
+        Runnable task = () -> respond(request);
+        Optional<Router.Route> slowRoute = router.findSlowRoute(request);
         try {
-            server.service().workerPool(caller).execute(() -> {
-                // Skip read-only requests if the client has disconnected. A client that keeps reconnecting could
-                // otherwise fill the queue.
-                if (channel.isActive() || !Router.Method.GET.matches(request.method())) {
-                    Response response = router.handle(request);
-                    runOnEventLoop(() -> send(request, response));
-                }
-            });
+            if (slowRoute.isEmpty()) {
+                server.service().workerPool(caller).execute(task);
+            } else if (Router.Method.GET.matches(request.method()) && !server.admitsSlowRead(caller)) {
+                send(router.busyResponse(request));
+            } else {
+                RouteQueue queue = server.queueOf(slowRoute.get(), caller);
+                queue.execute(task);
+                withdrawSlowRequest = () -> {
+                    if (queue.remove(task)) {
+                        router.abandon(request);
+                    }
+                };
+            }
         } catch (RejectedExecutionException e) {
             send(router.busyResponse(request));
         }
+    }
+
+    /**
+     * Handles a request on a worker thread, unless its caller has gone. That caller was told of a failure, and may have
+     * done something else since.
+     */
+    private void respond(Request request) {
+        if (!channel.isActive()) {
+            router.abandon(request);
+            return;
+        }
+        Response response = router.handle(request);
+        runOnEventLoop(() -> {
+            withdrawSlowRequest = null;
+            send(request, response);
+        });
     }
 
     /**
@@ -340,6 +375,9 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
     public void channelInactive(ChannelHandlerContext ctx) {
         if (stream != null) {
             stream.markClosed();
+        }
+        if (withdrawSlowRequest != null) {
+            withdrawSlowRequest.run();
         }
         ctx.fireChannelInactive();
     }

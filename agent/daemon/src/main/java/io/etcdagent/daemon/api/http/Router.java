@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -53,8 +54,19 @@ public final class Router {
      *     non-empty segment
      * @param role the minimum required role
      * @param mediaType the media type of successful responses
+     * @param isSlow matches the requests that may wait for etcd, the disk or another program
      */
-    public record Route(Method method, String path, Role role, String mediaType, Endpoint endpoint) {
+    public record Route(
+            Method method, String path, Role role, String mediaType, Endpoint endpoint, Predicate<Request> isSlow) {
+
+        /** Creates a route that answers from memory. */
+        public Route(Method method, String path, Role role, String mediaType, Endpoint endpoint) {
+            this(method, path, role, mediaType, endpoint, request -> false);
+        }
+
+        public Route slowIf(Predicate<Request> condition) {
+            return new Route(method, path, role, mediaType, endpoint, condition);
+        }
 
         /** Returns the path variables, or empty if the path does not match. */
         private Optional<Map<String, String>> match(List<String> segments) {
@@ -100,6 +112,29 @@ public final class Router {
             response = document(toProblem(request, e));
         }
         return response instanceof Response.Document document ? auditIfRequired(request, document) : response;
+    }
+
+    /** Returns the route of a request that may be slow. Does not block. */
+    Optional<Route> findSlowRoute(Request request) {
+        List<String> path;
+        try {
+            path = request.pathSegments();
+        } catch (ApiException e) {
+            return Optional.empty();
+        }
+        return routes.stream()
+                .filter(route -> route.method().matches(request.method())
+                        && route.match(path).isPresent())
+                .findFirst()
+                .filter(route -> request.caller().role().includes(route.role())
+                        && route.isSlow().test(request));
+    }
+
+    /** Records that a request was not begun, because its caller had gone. */
+    void abandon(Request request) {
+        if (!Method.GET.matches(request.method())) {
+            audit.recordAbandoned(request);
+        }
     }
 
     /** Returns the response for a request that the worker pool rejected. */

@@ -230,17 +230,17 @@ class MisbehavingClientsTest {
     void workerQueue_full_rejectsOnlyExcessRequests() throws Exception {
         reopen(HttpServer.Limits.local());
         CountDownLatch started = new CountDownLatch(UnixListenerFixture.WORKERS);
-        server.api.onMembers = () -> {
+        server.api.onHealth = () -> {
             started.countDown();
             UnixListenerFixture.await(release);
         };
         List<RawClient> clients = new ArrayList<>();
         for (int i = 0; i < UnixListenerFixture.WORKERS; i++) {
-            clients.add(server.connect().send(RawClient.get("/v1/members")));
+            clients.add(server.connect().send(RawClient.get("/v1/health")));
         }
         assertTrue(started.await(60, TimeUnit.SECONDS));
         for (int i = 0; i < UnixListenerFixture.QUEUE_SIZE + 1; i++) {
-            server.connect().send(RawClient.get("/v1/members"));
+            server.connect().send(RawClient.get("/v1/health"));
         }
         Curl.Result response = server.curl("http://localhost/livez");
         assertEquals(503, response.status());

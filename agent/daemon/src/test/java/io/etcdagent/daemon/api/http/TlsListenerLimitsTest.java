@@ -300,7 +300,7 @@ class TlsListenerLimitsTest {
         open(TlsListener.Limits.defaults());
         List<Throwable> uncaught = new CopyOnWriteArrayList<>();
         CompletableFuture<Thread> worker = new CompletableFuture<>();
-        server().api.onMembers = () -> {
+        server().api.onHealth = () -> {
             Thread.currentThread().setUncaughtExceptionHandler((thread, error) -> uncaught.add(error));
             worker.complete(Thread.currentThread());
             try {
@@ -309,7 +309,7 @@ class TlsListenerLimitsTest {
                 UnixListenerFixture.await(release);
             }
         };
-        connect(client("operator")).send(MEMBERS);
+        connect(client("operator")).send(RawClient.get("/v1/health"));
         Thread workerThread = worker.get(60, TimeUnit.SECONDS);
 
         server().listener.close();
