@@ -95,9 +95,9 @@ class DataReaderAuthIT {
     void restrictedUser_deniedRead_namesMissingPermission() throws Exception {
         runAs("agent", reader -> {
             assertEquals(List.of("/app/a"), keyNames(reader, "/app/"));
-            assertDenied("etcd user agent needs read permission", () -> keyNames(reader, "/other/"));
-            assertDenied("etcd user agent needs read permission", () -> keyNames(reader, ""));
-            assertDenied("etcd user agent needs read permission", () -> readHistory(reader, "/other/a"));
+            assertDenied("etcd user agent cannot read these keys", () -> keyNames(reader, "/other/"));
+            assertDenied("etcd user agent cannot read these keys", () -> keyNames(reader, ""));
+            assertDenied("etcd user agent cannot read these keys", () -> readHistory(reader, "/other/a"));
             assertDenied("user grant-role agent root", () -> readHistory(reader, "/app/a"));
             assertDenied("user grant-role agent root", () -> reader.snapshot("", new RecordingOutput()));
         });
@@ -120,8 +120,8 @@ class DataReaderAuthIT {
             assertNull(usage.liveBytes());
             assertNull(usage.oldRevisionBytes());
             assertTrue(String.valueOf(usage.limitation()).endsWith("lacks the role root"), usage::toString);
-            assertDenied("etcd user agent needs read permission", () -> usage(reader, "/other/"));
-            assertDenied("etcd user agent needs read permission", () -> usage(reader, ""));
+            assertDenied("etcd user agent cannot read these keys", () -> usage(reader, "/other/"));
+            assertDenied("etcd user agent cannot read these keys", () -> usage(reader, ""));
         });
         runAs("root", reader -> assertEquals(0, usage(reader, "").oldRevisionBytes()));
     }

@@ -41,7 +41,8 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
     }
 
     /**
-     * Returns the remedy for a denied call. Commands are quoted because callers may append punctuation.
+     * Returns the remedy for a denied call. It is always the role root, since a login with less would
+     * fail at the first backup. Commands are quoted because callers may append punctuation.
      *
      * @param errorText etcd's error message
      */
@@ -54,24 +55,21 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
         if (errorText.contains("user name is empty")) {
             return "Authentication is enabled, but the agent has no etcd user. Set ETCD_AGENT_ETCD_USER=" + DEFAULT_USER
                     + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and create the user with "
-                    + grantCommands(DEFAULT_USER, "");
+                    + "'etcdctl user add " + DEFAULT_USER + "; " + grantRoot(DEFAULT_USER) + "'";
         }
         String user = user().orElse("USER");
-        return switch (permission) {
-            case AGENT_KEYS -> "To grant access, run " + grantCommands(user, login.isPresent() ? "" : " --no-password");
-            case USER_DATA ->
-                "etcd user " + user + " needs read permission on these keys. Find its roles with 'etcdctl user get "
-                        + user + "', then run 'etcdctl role grant-permission ROLE --prefix=true read PREFIX'";
-            case ROOT ->
-                "This version of etcd requires the root role. To grant it, run 'etcdctl user grant-role " + user
-                        + " root'";
+        String need = switch (permission) {
+            case AGENT_KEYS -> " cannot use the keys below " + prefix + "/, and needs the root role.";
+            case USER_DATA -> " cannot read these keys, and needs the root role.";
+            case ROOT -> " needs the root role.";
         };
+        // A login has proven that its user exists, whereas etcd takes any name from a certificate.
+        String addUser = login.isPresent() ? "" : "etcdctl user add " + user + " --no-password; ";
+        return "The agent's etcd user " + user + need + " To grant it, run '" + addUser + grantRoot(user) + "'";
     }
 
-    private String grantCommands(String user, String option) {
-        return "'etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite "
-                + prefix + "/; etcdctl user add " + user + option + "; etcdctl user grant-role " + user
-                + " etcd-agent'";
+    private static String grantRoot(String user) {
+        return "etcdctl user grant-role " + user + " root";
     }
 
     /** Returns the name of the agent's user in etcd, or empty if it has neither a login nor a certificate. */

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.etcd.grpc;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -135,12 +136,11 @@ class AuthenticationIT {
         try (TestConnections agent = TestConnections.plain(login("etcd-agent", "secret"))) {
             assertAllCallsSucceed(agent.to(member()));
         }
-        deleteUserAndRole("etcd-agent");
+        deleteUser("etcd-agent");
     }
 
-    private static void deleteUserAndRole(String user) {
+    private static void deleteUser(String user) {
         etcdctl(member(), AS_ROOT, "user", "delete", user);
-        etcdctl(member(), AS_ROOT, "role", "delete", "etcd-agent");
     }
 
     @Test
@@ -148,13 +148,11 @@ class AuthenticationIT {
         etcdctl(member(), AS_ROOT, "user", "add", "monitor:secret");
         try (TestConnections agent = TestConnections.plain(login("monitor", "secret"))) {
             String message = assertDenied(agent.to(member())).getMessage();
-            // The user already exists.
-            runSuggestedCommands(
-                    member(), message.replace("etcdctl user add monitor; ", ""), "To grant access, run '", AS_ROOT);
+            runSuggestedCommands(member(), message, "To grant it, run '", AS_ROOT);
 
             assertAllCallsSucceed(agent.to(member()));
         }
-        deleteUserAndRole("monitor");
+        deleteUser("monitor");
     }
 
     private static void assertAllCallsSucceed(EtcdConnection connection) throws EtcdException {
@@ -171,6 +169,15 @@ class AuthenticationIT {
         connection.status(TIMEOUT);
         connection.alarms(TIMEOUT);
         connection.linearizableRead(TIMEOUT);
+
+        connection.get("/key/of/an/application", TIMEOUT);
+        assertDoesNotThrow(() -> connection.snapshot((chunk, remainingBytes) -> {}, TIMEOUT, TIMEOUT));
+        connection.defragment(TIMEOUT);
+        connection.moveLeader(connection.status(TIMEOUT).memberId(), TIMEOUT);
+        // etcd checks the permission before it looks for the member.
+        EtcdException removal =
+                assertThrows(EtcdException.class, () -> connection.removeMember(new MemberId(1), TIMEOUT));
+        assertEquals(Kind.NOT_FOUND, removal.kind(), removal.getMessage());
     }
 
     /** etcd keeps its default ("simple") auth tokens only in memory, so a restart invalidates them. */
@@ -255,8 +262,7 @@ class AuthenticationIT {
                 agent.to(member).get(KEY, TIMEOUT);
 
                 renew(files, node, clock);
-                runSuggestedCommands(
-                        member, assertDenied(agent.to(member)).getMessage(), "To grant access, run '", asRoot);
+                runSuggestedCommands(member, assertDenied(agent.to(member)).getMessage(), "To grant it, run '", asRoot);
                 assertAllCallsSucceed(agent.to(member));
             }
         }

@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import io.etcdagent.daemon.etcd.grpc.Credentials.RequiredPermission;
 import java.nio.file.Path;
 import java.util.Optional;
-import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
@@ -29,18 +28,15 @@ class CredentialsTest {
         assertEquals(expected, RequiredPermission.forService(service));
     }
 
-    @Test
-    void remedy_rootRequired_grantsRootRole() {
+    @ParameterizedTest
+    @CsvSource({
+        "ROOT, needs the root role.",
+        "AGENT_KEYS, 'cannot use the keys below /custom/, and needs the root role.'",
+        "USER_DATA, 'cannot read these keys, and needs the root role.'"
+    })
+    void remedy_anyPermission_grantsRootRole(RequiredPermission permission, String need) {
         assertEquals(
-                "This version of etcd requires the root role. To grant it, run 'etcdctl user grant-role monitor root'",
-                CREDENTIALS.remedy(RequiredPermission.ROOT, "etcdserver: permission denied"));
-    }
-
-    @Test
-    void remedy_agentKeys_grantsConfiguredPrefix() {
-        assertEquals(
-                "To grant access, run 'etcdctl role add etcd-agent; etcdctl role grant-permission etcd-agent --prefix=true readwrite"
-                        + " /custom/; etcdctl user add monitor; etcdctl user grant-role monitor etcd-agent'",
-                CREDENTIALS.remedy(RequiredPermission.AGENT_KEYS, "etcdserver: permission denied"));
+                "The agent's etcd user monitor " + need + " To grant it, run 'etcdctl user grant-role monitor root'",
+                CREDENTIALS.remedy(permission, "etcdserver: permission denied"));
     }
 }
