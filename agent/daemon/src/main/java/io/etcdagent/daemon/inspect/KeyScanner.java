@@ -5,6 +5,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.KeyEntry;
 import io.etcdagent.daemon.etcd.client.KeyPage;
+import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import java.time.Duration;
 import java.util.Objects;
@@ -130,8 +131,9 @@ final class KeyScanner {
             if (!planner.shrink()) {
                 if (!hasValues) {
                     throw new EtcdException(
-                            EtcdException.Kind.REFUSED,
-                            member.endpoint() + ": a key exceeds the limit of " + maxPageBytes + " bytes");
+                            EtcdException.Kind.TOO_LARGE,
+                            "the name of a key exceeds the agent's limit of " + FileSize.format(maxPageBytes)
+                                    + ". etcd has not failed, and etcdctl can read that key");
                 }
                 hasValues = false;
             }

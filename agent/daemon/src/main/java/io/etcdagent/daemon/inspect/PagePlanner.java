@@ -21,6 +21,13 @@ final class PagePlanner {
     static final byte[] ZERO = {0};
 
     private static final int MAX_PAGES_PER_SUBRANGE = 8;
+
+    /**
+     * Limits the length of a range end. A request also has the start key, and etcd takes only 512 KiB more than its
+     * longest key.
+     */
+    private static final int MAX_DEPTH = 4096;
+
     private static final int GROWTH_FACTOR = 4;
     private static final int SHRINK_DIVISOR = 16;
 
@@ -105,12 +112,14 @@ final class PagePlanner {
             if (page.count() > (long) MAX_PAGES_PER_SUBRANGE * limit) {
                 int commonPrefixLength = Arrays.mismatch(first, last);
                 depth = Math.min(
-                        last.length, Math.max(depth + 1, commonPrefixLength < 0 ? first.length : commonPrefixLength));
+                        Math.min(last.length, MAX_DEPTH),
+                        Math.max(depth + 1, commonPrefixLength < 0 ? first.length : commonPrefixLength));
             }
         } else {
             from = subrangeEnd();
             done = Arrays.equals(from, end);
-            boolean small = keys < limit / 2;
+            // With large entries the limit is one key, and an empty subrange must still widen the next.
+            boolean small = keys < Math.max(1, limit / 2);
             depth = Math.max(0, Math.min(depth, from.length) - (small ? depthStep : 0));
             depthStep = small ? depthStep * 2 : 1;
         }

@@ -27,7 +27,7 @@ public final class EtcdException extends Exception {
         NO_SPACE,
         /** The member has no leader, for example because it is partitioned. The call was definitely not applied. */
         NO_LEADER,
-        /** A prefix has more keys or data than the agent reads at once. */
+        /** A key or a prefix is larger than the agent reads at once. */
         TOO_LARGE,
         /** The call was not made, because the member could crash on a damaged page of its database. */
         DAMAGED,

@@ -30,8 +30,8 @@ import org.jspecify.annotations.Nullable;
  * Translates gRPC errors into {@link EtcdException}s with messages of the form "cause (endpoint)".
  *
  * <p>{@link Kind#REFUSED} and {@link Kind#NO_LEADER} guarantee that the call was not applied, so they are used only for
- * errors returned by etcd itself, which start with {@code etcdserver:}, for unimplemented methods, and for reads whose
- * response is too large. After a transport error, the outcome is unknown.
+ * errors returned by etcd itself, which start with {@code etcdserver:}, for unimplemented methods, for requests that are
+ * too large, and for reads whose response is. After a transport error, the outcome is unknown.
  */
 record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
@@ -46,6 +46,9 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
     /** The start of gRPC's error message for an oversized response. */
     private static final String MESSAGE_TOO_LARGE = "gRPC message exceeds maximum size";
+
+    /** The start of the error message with which etcd's gRPC server refuses an oversized request, unread. */
+    private static final String REQUEST_TOO_LARGE = "grpc: received message larger than max";
 
     private static final String TLS_ALERT = "received fatal alert: ";
     private static final int MAX_CAUSES = 20;
@@ -67,7 +70,11 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         String errorText = Objects.requireNonNullElse(status.getDescription(), "");
         boolean isEtcdError = errorText.startsWith(ETCD_ERROR_PREFIX);
         if (permission == RequiredPermission.USER_DATA && isResponseTooLarge(failure)) {
-            return exception(Kind.REFUSED, action + " failed: response too large: " + errorText, failure);
+            return exception(
+                    Kind.REFUSED, action + " failed: the response exceeds the agent's limit: " + errorText, failure);
+        }
+        if (errorText.startsWith(REQUEST_TOO_LARGE)) {
+            return exception(Kind.REFUSED, action + " exceeds etcd's max-request-bytes: " + errorText, failure);
         }
         Kind kind = isEtcdError
                 ? classifyEtcdError(status.getCode(), errorText)

@@ -55,6 +55,7 @@ class GrpcErrorMapperTest {
         "UNAUTHENTICATED, etcdserver: invalid auth token, PERMISSION_DENIED",
         "INVALID_ARGUMENT, etcdserver: revision of auth store is old, PERMISSION_DENIED",
         "INVALID_ARGUMENT, 'etcdserver: authentication failed, invalid user ID or password', PERMISSION_DENIED",
+        "RESOURCE_EXHAUSTED, grpc: received message larger than max (3000020 vs. 2097152), REFUSED",
         "UNKNOWN, context deadline exceeded, TIMEOUT",
         "UNIMPLEMENTED, unknown service etcdserverpb.KV, REFUSED",
     })
