@@ -35,6 +35,7 @@ import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.inspect.ReadBudget;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PreflightServices;
 import io.etcdagent.daemon.operation.comparison.ResultCheck;
@@ -161,7 +162,8 @@ public final class Agent implements AutoCloseable {
                 () -> node.currentQuota().isKnown() ? node.currentQuota() : settings.discoverQuota(),
                 DiskSpaceReports.meter(settings),
                 diskSpace::reportedFreeBytes,
-                node::isSendingSnapshot);
+                node::isSendingSnapshot,
+                new ReadBudget());
         OfflineDefragmenter offline = new OfflineDefragmenter(services, tool);
         UpgradeCheck upgradeCheck = new UpgradeCheck(
                 settings::readNextStart, () -> settings.current().map(LocalMember::settings), time);
@@ -205,7 +207,15 @@ public final class Agent implements AutoCloseable {
                 context, cluster, monitors, checks, operations, rollouts, invalidValues, host.listenerError());
         healthPipeline = HealthPipeline.create(context, cluster, monitors, reports);
         api = AgentApi.create(
-                context, cluster, services, monitors, reports, restore.uploads(), counters, selfRestart::checkBefore);
+                context,
+                cluster,
+                services,
+                monitors,
+                reports,
+                restore.uploads(),
+                storage.reads(),
+                counters,
+                selfRestart::checkBefore);
     }
 
     // ---- lifecycle ----

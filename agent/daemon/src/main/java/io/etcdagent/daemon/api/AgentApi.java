@@ -15,6 +15,7 @@ import io.etcdagent.daemon.inspect.ClientDisconnectedException;
 import io.etcdagent.daemon.inspect.DataReader;
 import io.etcdagent.daemon.inspect.DataReader.Query;
 import io.etcdagent.daemon.inspect.Output;
+import io.etcdagent.daemon.inspect.ReadBudget;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.DisruptionUnlocker;
@@ -80,6 +81,7 @@ public record AgentApi(
             HealthMonitors monitors,
             HealthReports reports,
             Uploads uploads,
+            ReadBudget reads,
             EventCounters counters,
             RestartCheck restartCheck) {
         ClusterAccess access = cluster.access();
@@ -111,7 +113,7 @@ public record AgentApi(
                 new OperationsApi(reports.operations(), restartCheck),
                 new RolloutsApi(reports.rollouts(), counters::recordRefusals),
                 new LockApi(coordination, unlocker, access),
-                new DataApi(DataReader.create(host, access, health)),
+                new DataApi(DataReader.create(host, access, health, reads)),
                 acceptance::accept,
                 reports.localChecks().guard()::decide,
                 backups::view,

@@ -32,7 +32,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
-import java.util.concurrent.Semaphore;
 import java.util.function.LongSupplier;
 import java.util.function.Supplier;
 
@@ -41,14 +40,6 @@ import java.util.function.Supplier;
  * first write, the output is incomplete.
  */
 public final class DataReader {
-
-    /**
-     * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
-     * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds a page of 2 MiB and 2 MiB
-     * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
-     * negligible memory. A read of the database file holds up to 10 MiB, and counts as two.
-     */
-    private static final int MAX_READS = 3;
 
     /** The limit for the history of a key. It is collected in memory, so that a slow client cannot hold etcd's snapshot. */
     private static final int MAX_HISTORY_BYTES = 4 << 20;
@@ -161,9 +152,9 @@ public final class DataReader {
     private final KnownDamage damage;
     private final LongSupplier nanoClock;
     private final PagePlanner.PageSizes sizes;
-    private final Semaphore readPermits = new Semaphore(MAX_READS);
+    private final ReadBudget budget;
 
-    public static DataReader create(HostContext host, ClusterAccess cluster, SpaceAdvisor advisor) {
+    public static DataReader create(HostContext host, ClusterAccess cluster, SpaceAdvisor advisor, ReadBudget budget) {
         Supplier<Optional<Path>> file =
                 () -> host.settings().current().map(member -> member.settings().databaseFile());
         return new DataReader(
@@ -171,7 +162,8 @@ public final class DataReader {
                 cluster::connection,
                 new LocalDatabase(file, advisor),
                 host.time()::nanos,
-                PagePlanner.PageSizes.DEFAULT);
+                PagePlanner.PageSizes.DEFAULT,
+                budget);
     }
 
     /**
@@ -185,6 +177,17 @@ public final class DataReader {
             LocalDatabase local,
             LongSupplier nanoClock,
             PagePlanner.PageSizes sizes) {
+        this(members, finder, local, nanoClock, sizes, new ReadBudget());
+    }
+
+    private DataReader(
+            EtcdFailover members,
+            MemberFinder finder,
+            LocalDatabase local,
+            LongSupplier nanoClock,
+            PagePlanner.PageSizes sizes,
+            ReadBudget budget) {
+        this.budget = budget;
         this.members = members;
         this.finder = finder;
         this.local = local;
@@ -293,23 +296,19 @@ public final class DataReader {
             return openerOf(prefixRange(query.prefix(), query.revision(), stale, false), output)
                     .apply(member, timeout);
         };
-        runScanner(opener, output, (scanner, lines) -> {
+        // A read of the file counts as two. Without room for it, etcd is not asked instead: a damaged page would crash
+        // it.
+        runWithPermit(() -> runScanner(opener, output, (scanner, lines) -> {
             MemberStatus status = scanner.member().status(CALL_TIMEOUT);
             lines.writeHeader(scanner.header());
             UsageReader usage = new UsageReader(query, scanner, status, local, output, lines, nanoClock);
-            if (!isLocal(scanner.member())) {
+            if (isLocal(scanner.member())) {
+                usage.readFile(damage);
+            } else {
                 usage.readApi("the local member is not available, so "
                         + scanner.member().endpoint() + " was read");
-            } else if (!readPermits.tryAcquire()) {
-                usage.readApi("the agent is busy with other reads");
-            } else {
-                try {
-                    usage.readFile(damage);
-                } finally {
-                    readPermits.release();
-                }
             }
-        });
+        }));
     }
 
     void leases(boolean stale, Output output) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
@@ -402,13 +401,14 @@ public final class DataReader {
     }
 
     private void runWithPermit(ReadTask task) throws EtcdException, ClientDisconnectedException, TooManyReadsException {
-        if (!readPermits.tryAcquire()) {
-            throw new TooManyReadsException("Too many concurrent data reads (limit: " + MAX_READS + ").");
+        if (!budget.tryAcquire()) {
+            throw new TooManyReadsException("Too many concurrent data reads (limit: " + ReadBudget.MAX_READS
+                    + "; one of the database file counts as two).");
         }
         try {
             task.run();
         } finally {
-            readPermits.release();
+            budget.release();
         }
     }
 

@@ -162,11 +162,11 @@ final class UsageReader {
 
     /** The sizes at an earlier revision do not say what is needed now. */
     private List<NextStep> planSteps(long liveBytes, long oldRevisionBytes, long slackBytes) {
-        long freeBytes = Math.min(status.dbSize(), status.dbSize() - status.maxBytesInUse() + slackBytes);
         return query.revision() != 0
                 ? List.of()
                 : local.advisor()
-                        .spaceSteps(new SpaceUsage(status.dbSize(), liveBytes, oldRevisionBytes, freeBytes, revision));
+                        .spaceSteps(SpaceUsage.of(
+                                status, status.dbSize(), liveBytes, oldRevisionBytes, slackBytes, revision));
     }
 
     private @Nullable Long quotaBytes() {

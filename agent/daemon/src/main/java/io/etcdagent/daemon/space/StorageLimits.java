@@ -2,6 +2,7 @@ package io.etcdagent.daemon.space;
 
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.Quota;
+import io.etcdagent.daemon.inspect.ReadBudget;
 import java.net.URI;
 import java.util.Optional;
 import java.util.OptionalLong;
@@ -15,9 +16,11 @@ import java.util.function.Supplier;
  * @param localFree the free space on the disk of the local member
  * @param reportedFree the free space on the disk of another member, as reported by its agent
  * @param sendingSnapshot whether the member at a client URL is sending a snapshot
+ * @param reads the memory for reading the database
  */
 public record StorageLimits(
         Supplier<Quota> quota,
         Supplier<OptionalLong> localFree,
         Function<MemberId, OptionalLong> reportedFree,
-        Function<URI, Optional<Boolean>> sendingSnapshot) {}
+        Function<URI, Optional<Boolean>> sendingSnapshot,
+        ReadBudget reads) {}

@@ -9,8 +9,10 @@ import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.etcd.client.EtcdConnection.PageRequest;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.KeyPage;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.inspect.DataReader.KeyQuery;
 import io.etcdagent.daemon.inspect.DataReader.KeysQuery;
@@ -25,6 +27,7 @@ import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
+import io.etcdagent.testkit.Etcdctl;
 import io.etcdagent.testkit.KeyWriter;
 import io.etcdagent.testkit.LocalCluster;
 import java.time.Duration;
@@ -45,6 +48,9 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests reads from a real etcd. */
 @Tag("ci")
@@ -207,6 +213,76 @@ class DataReaderIT {
         assertEquals(
                 Arrays.asList(1L, null, 1L), keys.stream().map(KeyView::size).toList());
         assertNull(keys.get(1).value());
+    }
+
+    /** The names differ only at their ends, at their starts, or in the middle. */
+    @ParameterizedTest
+    @Timeout(value = 2, unit = TimeUnit.MINUTES)
+    @CsvSource({"1500000, 0", "0, 1500000", "750000, 750000"})
+    void keys_longestNamesThatEtcdTakes_listsAll(int sharedBytes, int trailingBytes) throws Exception {
+        String prefix = "/names/" + sharedBytes + "/";
+        for (int i = 10; i < 22; i++) {
+            writer.put(prefix + "x".repeat(sharedBytes) + i + "y".repeat(trailingBytes), "value")
+                    .flush();
+        }
+
+        KeyScanner scanner = KeyScanner.open(
+                connections.to(member()),
+                new PageRequest(prefix.getBytes(UTF_8), KeyPage.prefixEnd(prefix.getBytes(UTF_8)), 0, 0, false, false),
+                PageSizes.DEFAULT,
+                new RecordingOutput(),
+                TIMEOUT);
+
+        try {
+            assertEquals(12, scanner.scan((key, hasValue) -> assertTrue(hasValue)));
+        } finally {
+            // Other tests list all keys.
+            new Etcdctl(member().clientUrl()).run("del", "--prefix", prefix);
+        }
+    }
+
+    @Test
+    void keys_nameExceedsPageLimit_blamesAgent() {
+        writer.put("/name/" + "x".repeat(9_000), "").flush();
+
+        EtcdException failure = assertThrows(
+                EtcdException.class, () -> keys(reader(new PageSizes(16, 16, 1000, 4000)), prefixQuery("/name/")));
+
+        assertEquals(EtcdException.Kind.TOO_LARGE, failure.kind());
+        assertTrue(failure.getMessage().contains("the agent's limit"), failure.getMessage());
+    }
+
+    @Test
+    void prefixes_noRoomToReadFile_isRejectedBeforeAnyOutput() throws Exception {
+        writer.put("/busy", "x").flush();
+        DataReader reader = reader(PageSizes.DEFAULT);
+        PrefixesQuery query = new PrefixesQuery("/busy".getBytes(UTF_8), OptionalInt.empty(), 0, false);
+        CountDownLatch release = new CountDownLatch(1);
+        FutureTask<Boolean> first = startBlockedRead(reader, release);
+        reader.prefixes(query, new RecordingOutput());
+        FutureTask<Boolean> second = startBlockedRead(reader, release);
+        RecordingOutput output = new RecordingOutput();
+
+        try {
+            assertThrows(TooManyReadsException.class, () -> reader.prefixes(query, output));
+        } finally {
+            release.countDown();
+        }
+
+        assertEquals(List.of(), output.lines());
+        assertTrue(first.get(60, TimeUnit.SECONDS) && second.get(60, TimeUnit.SECONDS));
+        reader.prefixes(query, output);
+    }
+
+    private static FutureTask<Boolean> startBlockedRead(DataReader reader, CountDownLatch release) {
+        CountDownLatch writing = new CountDownLatch(1);
+        FutureTask<Boolean> read = task(() -> reader.keys(prefixQuery("/busy"), new RecordingOutput(write -> {
+            writing.countDown();
+            await(release);
+        })));
+        new Thread(read).start();
+        await(writing);
+        return read;
     }
 
     @Test

@@ -11,6 +11,27 @@ package io.etcdagent.daemon.etcd.model;
  */
 public record SpaceUsage(long fileBytes, long liveBytes, long oldRevisionBytes, long freeBytes, long revision) {
 
+    /**
+     * Combines a member's status with a reading of its keys.
+     *
+     * @param slackBytes the unused parts of the pages in use
+     */
+    public static SpaceUsage of(
+            MemberStatus status,
+            long fileBytes,
+            long liveBytes,
+            long oldRevisionBytes,
+            long slackBytes,
+            long revision) {
+        long freeBytes = Math.min(fileBytes, status.dbSize() - status.maxBytesInUse() + slackBytes);
+        return new SpaceUsage(fileBytes, liveBytes, oldRevisionBytes, freeBytes, revision);
+    }
+
+    /** Estimates the file's size after a compaction and a defragmentation. */
+    public long bytesAfterCompaction() {
+        return fileBytes - freeBytes - compactableBytes();
+    }
+
     /** Estimates the pages that a compaction frees: the old revisions, and their share of the overhead. */
     public long compactableBytes() {
         double share = oldRevisionBytes / (double) Math.max(1, liveBytes + oldRevisionBytes);

@@ -24,6 +24,7 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.inspect.ReadBudget;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.MemberLifecycle;
@@ -181,7 +182,8 @@ public final class TestEngine {
                 () -> Quota.UNKNOWN,
                 () -> OptionalLong.of(Long.MAX_VALUE),
                 member -> OptionalLong.empty(),
-                endpoint -> Optional.of(false));
+                endpoint -> Optional.of(false),
+                new ReadBudget());
         RollbackDetector rollbacks = new RollbackDetector(
                 Path.of("/nonexistent"),
                 localEtcd.unit(),

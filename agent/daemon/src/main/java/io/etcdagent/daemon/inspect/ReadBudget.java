@@ -1,0 +1,77 @@
+package io.etcdagent.daemon.inspect;
+
+import io.etcdagent.daemon.etcd.client.EtcdConnection;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.SpaceUsage;
+import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.backend.MvccStore;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.OptionalLong;
+import java.util.concurrent.Semaphore;
+import java.util.function.LongSupplier;
+
+/** Shares the heap among the reads of etcd's data, whether a client or an operation has asked for them. Thread-safe. */
+public final class ReadBudget {
+
+    /**
+     * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
+     * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds a page of 2 MiB and 2 MiB
+     * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
+     * negligible memory. A read of the database file holds up to 10 MiB, and counts as two.
+     */
+    static final int MAX_READS = 3;
+
+    private static final int FILE_READ = 2;
+
+    private final Semaphore permits = new Semaphore(MAX_READS);
+
+    boolean tryAcquire() {
+        return permits.tryAcquire();
+    }
+
+    void release() {
+        permits.release();
+    }
+
+    /**
+     * Measures the local member's whole database in its file.
+     *
+     * @return empty if other reads leave no memory for it
+     * @throws IOException if etcd denies the snapshot, or the file could not be read to its end
+     */
+    public Optional<SpaceUsage> measure(
+            EtcdConnection member, MemberStatus status, Optional<Path> file, LongSupplier nanoClock)
+            throws IOException {
+        if (!permits.tryAcquire(FILE_READ)) {
+            return Optional.empty();
+        }
+        try {
+            Duration timeout = HeldSnapshot.timeoutFor(status.dbSize());
+            Runnable checkDeadline = HeldSnapshot.abortAt(Deadline.after(timeout, nanoClock));
+            MvccStore.Usage usage = HeldSnapshot.read(
+                    member,
+                    file,
+                    timeout,
+                    store -> store.usage(
+                            OptionalLong.empty(), new byte[0], OptionalInt.of(0), bytes -> checkDeadline.run()));
+            return Optional.of(SpaceUsage.of(
+                    status,
+                    usage.databaseBytes(),
+                    usage.liveBytes(),
+                    usage.oldRevisionBytes(),
+                    usage.slackBytes(),
+                    status.revision()));
+        } catch (EtcdException e) {
+            throw new IOException(e.getMessage(), e);
+        } catch (HeldSnapshot.AbortedException e) {
+            throw new IOException("the read has timed out", e);
+        } finally {
+            permits.release(FILE_READ);
+        }
+    }
+}
