@@ -118,6 +118,7 @@ public enum GateId implements WireEnum {
     // Before the NOSPACE alarm is cleared
     NOSPACE_ACTIVE,
     ALL_MEMBERS_HEALTHY,
+    COMPACTION_HELPS,
 
     // Before a rollout
     ALL_AGENTS_RUNNING,

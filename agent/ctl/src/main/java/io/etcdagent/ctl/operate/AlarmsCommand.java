@@ -69,7 +69,7 @@ public class AlarmsCommand implements ClusterCommand {
             name = "clear",
             description = {
                 "Reclaim space and clear a NOSPACE alarm",
-                "Compacts the keyspace unless less than half of the quota is in use, defragments the members one at a time, and disarms the alarm. Current values"
+                "Compacts the keyspace unless the files have room without that, defragments the members one at a time, and disarms the alarm. Current values"
                         + " are kept, but a compaction loses older revisions. Run this on one node only. If the agent is"
                         + " restarted before it finishes, run the command again.",
                 "Refused while another alarm is active, a member is unhealthy, or the restart lock is held."
@@ -98,8 +98,7 @@ public class AlarmsCommand implements ClusterCommand {
             OperationRequest request = OperationRequest.of(OperationKind.CLEAR_ALARM)
                     .withReason(reason.text())
                     .withKeepRevisions(keepRevisions);
-            return confirmation.run(
-                    ctl, request, plan -> "Current values are kept. Delete old revisions and defragment as needed?");
+            return confirmation.run(ctl, request, plan -> "Current values are kept. Clear the alarm as shown above?");
         }
     }
 }

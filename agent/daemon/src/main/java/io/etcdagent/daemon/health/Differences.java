@@ -7,7 +7,9 @@ import io.etcdagent.daemon.cluster.coordination.FieldRules;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
@@ -21,7 +23,6 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
@@ -83,12 +84,15 @@ final class Differences {
             EtcdSettings settings = local.settings();
             TIMEOUTS.forEach((name, fallback) ->
                     values.put(name, settings.get(name).map(SourcedValue::value).orElse(fallback)));
-            OptionalLong quota = local.quota().limit();
-            values.put(QUOTA, quota.isPresent() ? Long.toString(quota.getAsLong()) : "off");
+            values.put(QUOTA, format(local.quota()));
             values.put(CLIENT_AUTH, onOrOff(settings.isEnabled(CLIENT_AUTH) || settings.isSet("trusted-ca-file")));
         });
         values.values().removeIf(value -> !FieldRules.isId(value));
         return values;
+    }
+
+    private static String format(Quota quota) {
+        return quota.limit().isPresent() ? Long.toString(quota.bytes()) : "off";
     }
 
     private static String onOrOff(boolean on) {
@@ -111,17 +115,27 @@ final class Differences {
         return agents;
     }
 
+    /** During NOSPACE, no agent can register a changed quota, so only the members' own answers count. */
+    private static Optional<String> findValue(String setting, Member member, List<AgentView> agents, ClusterView view) {
+        if (setting.equals(QUOTA) && !view.quotas().isEmpty()) {
+            return Optional.ofNullable(view.quotas().get(member.id())).map(Differences::format);
+        }
+        return agents.stream()
+                .filter(agent -> MemberId.parse(agent.memberId()).equals(member.id()))
+                .findFirst()
+                .flatMap(agent -> agent.setting(setting));
+    }
+
     /** Returns the check if anything differs. */
     static Optional<CheckView> compare(List<AgentView> agents, ClusterView view) {
         List<String> sentences = new ArrayList<>();
         for (Map.Entry<String, String> setting : NAMES) {
             Map<String, Set<String>> hostsByValue = new TreeMap<>();
-            for (AgentView agent : agents) {
-                Optional<String> value = agent.setting(setting.getKey());
-                view.find(MemberId.parse(agent.memberId()))
-                        .ifPresent(member -> value.ifPresent(known -> hostsByValue
-                                .computeIfAbsent(known, key -> new TreeSet<>())
-                                .add(NextStep.sanitizeName(member.hostName()))));
+            for (Member member : view.allMembers()) {
+                findValue(setting.getKey(), member, agents, view)
+                        .ifPresent(value -> hostsByValue
+                                .computeIfAbsent(value, key -> new TreeSet<>())
+                                .add(NextStep.sanitizeName(member.hostName())));
             }
             if (hostsByValue.size() > 1) {
                 sentences.add(setting.getValue() + " differs: "

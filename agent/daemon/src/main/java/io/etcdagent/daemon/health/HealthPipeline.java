@@ -20,6 +20,7 @@ import io.etcdagent.daemon.health.report.Concerns;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
+import io.etcdagent.daemon.space.QuotaProbe;
 import java.util.List;
 import java.util.Optional;
 import java.util.stream.Stream;
@@ -34,6 +35,7 @@ public record HealthPipeline(
         OwnAddresses addresses,
         LinkProbe links,
         TrafficProbe traffic,
+        QuotaProbe quotas,
         RecentEvents events,
         HealthMonitors monitors,
 
@@ -55,6 +57,13 @@ public record HealthPipeline(
                 new OwnAddresses(host, dialer),
                 new LinkProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
                 new TrafficProbe(host.newHttpClient(), host.probeExecutor(), host.time()),
+                new QuotaProbe(
+                        host.newHttpClient(),
+                        () -> monitors.node()
+                                .currentQuota()
+                                .orElse(monitors.node().quota()),
+                        host.probeExecutor(),
+                        host.time()),
                 new RecentEvents(host.unit()),
                 monitors,
                 reports);
@@ -79,6 +88,7 @@ public record HealthPipeline(
         view = monitors.divergence().apply(view);
         view = connections.apply(view, unit, onDemand);
         view = traffic.apply(links.apply(view, onDemand));
+        view = quotas.apply(view, onDemand);
         view = events.apply(view, unit, disruption());
         view = view.withFindings(hostFindings(view));
         view = addresses.apply(probed.withCluster(monitors.findings().addReported(view)));

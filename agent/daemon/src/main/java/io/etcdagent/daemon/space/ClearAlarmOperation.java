@@ -10,7 +10,11 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.Quota;
+import io.etcdagent.daemon.etcd.model.SpaceUsage;
+import io.etcdagent.daemon.host.files.DatabaseSwap;
+import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.daemon.inspect.HeldSnapshot;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -30,6 +34,8 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Step;
+import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -40,7 +46,10 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Collectors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /**
  * Clears a NOSPACE alarm: compacts the history if needed, defragments the members one at a time with the leader last, and disarms
@@ -50,6 +59,8 @@ import java.util.stream.Collectors;
  * <p>If the agent crashes, the operation is not resumed, but it can be repeated on any node.
  */
 public final class ClearAlarmOperation extends Operation {
+
+    private static final Logger log = LoggerFactory.getLogger(ClearAlarmOperation.class);
 
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
 
@@ -68,8 +79,8 @@ public final class ClearAlarmOperation extends Operation {
 
     private final StorageLimits storage;
 
-    /** The quota of the local member, read at the start of the operation. Assumed to be the same on all members. */
-    private Quota quota = Quota.UNKNOWN;
+    /** The quota of the local member, read at the start of the operation. */
+    private Quota localQuota = Quota.UNKNOWN;
 
     /** The revision up to which this operation has compacted the history, if it has. */
     private OptionalLong compactedRevision = OptionalLong.empty();
@@ -88,12 +99,13 @@ public final class ClearAlarmOperation extends Operation {
     protected OperationResult run() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "running the safety checks");
         ClusterView initialCluster = requireGates();
-        quota = storage.quota().get();
+        localQuota = storage.quota().get();
+        requireUsefulCompaction(initialCluster);
         reportPlan(initialCluster);
         compactIfNeeded(initialCluster);
         defragmentAll();
         if (!diskSpaceFailures.isEmpty()) {
-            Step raiseQuota = new SpacePlanner(initialCluster, quota)
+            Step raiseQuota = new SpacePlanner(initialCluster, localQuota)
                     .raiseQuota(localEtcd.spelling().supervisor());
             Notice notice = noticeWithCount("Some members may not have enough disk space to defragment.")
                     .withDetail("Free up disk space on those hosts, or raise the quota.")
@@ -105,11 +117,12 @@ public final class ClearAlarmOperation extends Operation {
 
     /** Checks the gates and reports the plan. */
     @Override
-    protected OperationResult dryRun() {
+    protected OperationResult dryRun() throws InterruptedException {
         enterDryRun();
         try {
             ClusterView cluster = requireGates();
-            quota = storage.quota().get();
+            localQuota = storage.quota().get();
+            requireUsefulCompaction(cluster);
             reportPlan(cluster);
             return dryRunResult(List.of());
         } catch (OperationAbortedException e) {
@@ -167,6 +180,47 @@ public final class ClearAlarmOperation extends Operation {
         return input.cluster();
     }
 
+    private MemberQuotas quotas(ClusterView cluster) {
+        return new MemberQuotas(cluster, localQuota);
+    }
+
+    private void requireUsefulCompaction(ClusterView cluster) throws OperationAbortedException, InterruptedException {
+        if (needsCompaction(cluster)) {
+            refuseIfAnyFails(List.of(CompactionGate.check(
+                            quotas(cluster),
+                            measure(cluster),
+                            run.request().keepRevisions() != null,
+                            localEtcd.etcdctlForAnyVoter(),
+                            localEtcd.spelling())
+                    .toView(GateId.COMPACTION_HELPS)));
+        }
+    }
+
+    /** Returns what fills the local member's database, or empty if that cannot be read. */
+    private Optional<SpaceUsage> measure(ClusterView cluster) throws InterruptedException {
+        Optional<MemberStatus> status = cluster.localStatus();
+        if (status.isEmpty()) {
+            return Optional.empty();
+        }
+        Optional<Path> file = localEtcd.databaseSwap().map(DatabaseSwap::database);
+        // A read that is in the way ends within this time, if it is one of the file.
+        Deadline deadline =
+                run.time().after(HeldSnapshot.timeoutFor(status.get().dbSize()));
+        AtomicReference<Optional<SpaceUsage>> usage = new AtomicReference<>(Optional.empty());
+        try {
+            return run.poller(POLL_INTERVAL).pollUntilPresent(deadline, () -> {
+                run.callWithHeartbeat(
+                        "measure",
+                        () -> usage.set(storage.reads()
+                                .measure(localEtcd.connection(), status.get(), file, run.time()::nanos)));
+                return usage.get();
+            });
+        } catch (IOException e) {
+            log.info("Cannot measure the database before its compaction: {}", FileErrors.describe(e));
+            return Optional.empty();
+        }
+    }
+
     /**
      * Checks the gates again before the next step. The history may already be compacted, so a failed gate fails the
      * operation instead of refusing it.
@@ -211,7 +265,8 @@ public final class ClearAlarmOperation extends Operation {
                 .map(observation -> observation.member().label())
                 .collect(Collectors.joining(", then "));
         if (run.request().dryRun()) {
-            run.reportProgress("alarms: " + alarms + "; quota: " + quota.describe());
+            run.reportProgress("alarms: " + alarms + "; quota: "
+                    + quotas(cluster).smallest().describe());
             run.reportProgress("database files: " + sizes);
             run.reportProgress(
                     !needsCompaction(cluster)
@@ -229,7 +284,7 @@ public final class ClearAlarmOperation extends Operation {
         }
         // Only warn here. Compaction reduces the required space, so the gate is enforced after the compaction.
         Gate.failed(members.stream()
-                        .filter(member -> !fitsQuota(member.status().orElseThrow()))
+                        .filter(member -> !fitsQuota(member, cluster))
                         .map(member -> checkDiskSpace(member, cluster))
                         .toList())
                 .forEach(gate -> run.reportProgress(
@@ -261,9 +316,9 @@ public final class ClearAlarmOperation extends Operation {
 
     // ---- compact ----
 
-    /** Returns whether the history has to go. It stays if the pages in use are far below the quota, as after raising it. */
+    /** Returns whether the history has to go. It stays if the files have room, or if their free pages make enough. */
     private boolean needsCompaction(ClusterView cluster) {
-        return run.request().keepRevisions() != null || !new SpacePlanner(cluster, quota).hasLittleInUse();
+        return run.request().keepRevisions() != null || !new SpacePlanner(cluster, localQuota).keepsHistory();
     }
 
     private void compactIfNeeded(ClusterView cluster) throws OperationAbortedException, InterruptedException {
@@ -326,6 +381,7 @@ public final class ClearAlarmOperation extends Operation {
         long sizeBefore = status.dbSize();
         Optional<String> error;
         long sizeAfter;
+        Quota quota;
         try {
             awaitCompacted(member);
             boolean sendingSnapshot = !awaitNoSnapshot(member, label, status.fullScanTimeout());
@@ -335,7 +391,8 @@ public final class ClearAlarmOperation extends Operation {
                     .orElseThrow(() ->
                             retryableFailure(noticeWithCount(label + " was removed from the cluster."), List.of()));
             GateView diskSpace = checkDiskSpace(compactedMember, cluster);
-            if (skipIfNeeded(compactedMember, diskSpace)) {
+            quota = quotas(cluster).expected(compactedMember.member());
+            if (skipIfNeeded(compactedMember, diskSpace, cluster)) {
                 return;
             }
             if (sendingSnapshot) {
@@ -355,7 +412,7 @@ public final class ClearAlarmOperation extends Operation {
         run.reportProgress(label + " is healthy again (" + FileSize.format(sizeBefore) + " before, "
                 + FileSize.format(sizeAfter) + " after)");
         defragmentedCount++;
-        requireHeadroom(label, sizeBefore, sizeAfter);
+        requireHeadroom(label, quota, sizeBefore, sizeAfter);
     }
 
     /**
@@ -363,12 +420,13 @@ public final class ClearAlarmOperation extends Operation {
      * concurrent operations on two nodes choose the same member next. Members that may lack disk space are skipped too.
      * The operator can then repeat the command on that member's host, whose agent measures the disk directly.
      */
-    private boolean skipIfNeeded(MemberObservation member, GateView diskSpace) {
+    private boolean skipIfNeeded(MemberObservation member, GateView diskSpace, ClusterView cluster) {
         MemberStatus status = member.status().orElseThrow();
         boolean hasFreePages = 100.0 * status.dbSizeInUse() / status.dbSize() <= MAX_PERCENT_IN_USE;
-        boolean fitsQuota = fitsQuota(status);
-        boolean unnecessary =
-                diskSpace.passed() ? fitsQuota && !hasFreePages : fitsQuota || (!quota.isKnown() && !hasFreePages);
+        boolean fitsQuota = fitsQuota(member, cluster);
+        boolean unnecessary = diskSpace.passed()
+                ? fitsQuota && !hasFreePages
+                : fitsQuota || (!quotas(cluster).smallest().isKnown() && !hasFreePages);
         if (unnecessary) {
             run.reportProgress("skipped: " + member.member().label() + " does not need defragmentation");
         } else if (!diskSpace.passed()) {
@@ -378,8 +436,10 @@ public final class ClearAlarmOperation extends Operation {
         return unnecessary || !diskSpace.passed();
     }
 
-    private boolean fitsQuota(MemberStatus status) {
-        return quota.isKnown() && !quota.lacksRoomAt(status.dbSize());
+    private boolean fitsQuota(MemberObservation member, ClusterView cluster) {
+        Quota quota = quotas(cluster).expected(member.member());
+        return quota.isKnown()
+                && !quota.lacksRoomAt(member.status().orElseThrow().dbSize());
     }
 
     /**
@@ -434,14 +494,15 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     /** Fails if too little space was freed, so that the remaining members are not made unavailable needlessly. */
-    private void requireHeadroom(String label, long sizeBefore, long sizeAfter) throws OperationAbortedException {
+    private void requireHeadroom(String label, Quota quota, long sizeBefore, long sizeAfter)
+            throws OperationAbortedException {
         // The file that has raised the alarm is about as large as an unknown quota.
         Quota limit = quota.orElse(new Quota(sizeBefore));
         if (limit.lacksRoomAt(sizeAfter)) {
             Notice notice = noticeWithCount(label + " still uses " + FileSize.format(sizeAfter) + " of "
                             + limit.describe() + " after defragmentation.")
                     .withNext(spell(Steps.SHOW_SPACE));
-            List<Step> steps = new SpacePlanner(collect().cluster(), quota)
+            List<Step> steps = new SpacePlanner(collect().cluster(), localQuota)
                     .makeRoom(
                             localEtcd.etcdctlForAnyVoter(), localEtcd.spelling().supervisor());
             throw OperationAbortedException.incomplete(
@@ -466,7 +527,7 @@ public final class ClearAlarmOperation extends Operation {
             throw OperationAbortedException.incomplete(
                     Notice.of("The alarm was disarmed, but not all members accept writes.")
                             .withDetail(e.getMessage())
-                            .withNext(NextStep.here("To check the alarms", Show.ALARMS)),
+                            .withNext(NextStep.here("To find the cause", Show.CAUSE)),
                     List.of());
         }
         long sizeAfter = totalSize(cluster);
@@ -476,9 +537,12 @@ public final class ClearAlarmOperation extends Operation {
                                 ? "The database files shrank from " + FileSize.format(sizeBefore) + " to "
                                         + FileSize.format(sizeAfter) + " in total."
                                 : "The database files fit the quota as they are.")
-                .withDetail(describeHistory())
-                .withDetail(
-                        "To prevent a recurrence, check --auto-compaction-retention. If the files are still close to the quota, delete keys or raise the quota.");
+                .withDetail(describeHistory());
+        // Otherwise the alarm was an old one, and its cause is gone.
+        if (compactedRevision.isPresent() || sizeAfter < sizeBefore) {
+            notice = notice.withDetail(
+                    "To prevent a recurrence, check --auto-compaction-retention. If the files are still close to the quota, delete keys or raise the quota.");
+        }
         return run.finish(
                 "all test writes succeeded",
                 () -> {},

@@ -23,6 +23,7 @@ import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
@@ -43,17 +44,24 @@ public final class SpacePlanner {
     private static final Step COMPACT_AND_CLEAR_ALARM =
             Steps.CLEAR_ALARM.withPurpose("To discard old revisions and clear the alarm");
 
+    private static final Step SEE_REST =
+            Step.here("Then, to see what remains", Show.CAUSE).asSequel();
+
     private final ClusterView cluster;
+    private final MemberQuotas quotas;
+
+    /** The smallest of the members' quotas. */
     private final Quota quota;
 
     /**
      * Creates a planner for the cluster as it is now.
      *
-     * @param quota the local member's quota, which is assumed for all members
+     * @param localQuota the local member's quota. The view has those of the others during NOSPACE
      */
-    public SpacePlanner(ClusterView cluster, Quota quota) {
+    public SpacePlanner(ClusterView cluster, Quota localQuota) {
         this.cluster = cluster;
-        this.quota = quota;
+        this.quotas = new MemberQuotas(cluster, localQuota);
+        this.quota = quotas.smallest();
     }
 
     /**
@@ -74,13 +82,16 @@ public final class SpacePlanner {
 
     /** The alarm blocks the lock that a defragmentation needs, so the one operation that clears it does everything. */
     private List<Step> planDuringAlarm(SpaceUsage usage, Etcdctl etcdctl, Supervisor supervisor) {
-        List<Step> steps = new ArrayList<>(
-                quota.lacksRoomAt(usage.fileBytes() - usage.freeBytes() - usage.compactableBytes())
-                        ? makeRoom(etcdctl, supervisor)
-                        : List.of(
-                                hasLittleInUse() || quota.percentOf(usage.compactableBytes()) <= 1
-                                        ? Steps.CLEAR_ALARM
-                                        : COMPACT_AND_CLEAR_ALARM));
+        List<Step> steps = new ArrayList<>();
+        if (!quotas.tooSmall().isEmpty()) {
+            steps.addAll(correctQuota(supervisor));
+        } else if (keepsHistory()) {
+            steps.add(Steps.CLEAR_ALARM);
+        } else if (quota.lacksRoomAt(usage.bytesAfterCompaction())) {
+            steps.addAll(makeRoom(etcdctl, supervisor));
+        } else {
+            steps.add(quota.percentOf(usage.compactableBytes()) <= 1 ? Steps.CLEAR_ALARM : COMPACT_AND_CLEAR_ALARM);
+        }
         // The measured member need not be the one that is full.
         String members = cluster.alarms().stream()
                 .map(alarm -> NextStep.sanitizeName(cluster.label(alarm.member())))
@@ -135,8 +146,24 @@ public final class SpacePlanner {
     }
 
     /** Returns the steps for NOSPACE while it is unknown what the pages in use hold. */
-    public List<Step> planFromAlarm() {
-        return hasLittleInUse()
+    public List<Step> planFromAlarm(Supervisor supervisor) {
+        if (!quotas.tooSmall().isEmpty()) {
+            return correctQuota(supervisor);
+        }
+        // A host whose own member has an alarm decides by itself, or two such hosts would refer to each other.
+        Optional<Member> unmeasured = quotas.alarmed().stream()
+                .filter(member -> !quotas.measured(member).isKnown())
+                .findFirst();
+        if (unmeasured.isPresent()
+                && cluster.isLocalMemberServing()
+                && quotas.haveRoom()
+                && quotas.alarmed().stream().noneMatch(cluster::isLocal)) {
+            return List.of(Step.at(
+                    placeOf(unmeasured.get()),
+                    "To check that member's quota, which this host cannot read",
+                    Show.CAUSE));
+        }
+        return keepsHistory()
                 ? List.of(Steps.CLEAR_ALARM)
                 : List.of(
                         COMPACT_AND_CLEAR_ALARM,
@@ -145,8 +172,40 @@ public final class SpacePlanner {
                                 .optional());
     }
 
+    /** Returns whether NOSPACE can be cleared without a compaction. */
+    boolean keepsHistory() {
+        return quotas.haveRoom() || hasLittleInUse();
+    }
+
+    /** Returns the steps for the first member whose quota is too small. The leader is last, which saves an election. */
+    List<Step> correctQuota(Supervisor supervisor) {
+        Member member = quotas.tooSmall().stream()
+                .min(Comparator.comparing(this::isLeader))
+                .orElseThrow();
+        String name = MemberQuotas.nameOf(member);
+        long bytes = quotas.sufficientBytes();
+        if (supervisor == Supervisor.KUBELET) {
+            return List.of(
+                    Step.manual("Set --quota-backend-bytes=" + bytes + " for " + name + " in its "
+                            + KubeadmSpelling.MANIFEST + ", which restarts etcd"),
+                    SEE_REST);
+        }
+        // The agents cannot restart a member, because the restart lock needs a new lease.
+        return List.of(
+                Step.at(
+                        placeOf(member),
+                        "Set ETCD_QUOTA_BACKEND_BYTES=" + bytes + " for " + name + ". To apply it"
+                                + (needsOutage() && !member.learner() ? ", which pauses the cluster" : ""),
+                        Control.RESTART),
+                SEE_REST);
+    }
+
+    private Place placeOf(Member member) {
+        return cluster.isLocal(member) ? Place.HERE : Place.named(member.hostName());
+    }
+
     /** Returns whether all voters are known to be far below the quota without their free pages. */
-    public boolean hasLittleInUse() {
+    private boolean hasLittleInUse() {
         // etcd 3.3 does not report the size in use, which then reads as 0.
         return quota.limit().isPresent()
                 && voters().stream()
@@ -170,7 +229,7 @@ public final class SpacePlanner {
                 new Operate(OperationRequest.of(OperationKind.DEFRAGMENT).withAllowOutage(needsOutage()));
         return members.stream()
                 .map(member -> Step.at(
-                        cluster.isLocal(member) ? Place.HERE : Place.named(member.hostName()),
+                        placeOf(member),
                         "To shrink the file of " + NextStep.sanitizeName(member.hostName())
                                 + (needsOutage() ? ", which pauses the cluster" : ""),
                         defragment))

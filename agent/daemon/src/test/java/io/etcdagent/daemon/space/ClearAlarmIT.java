@@ -369,9 +369,28 @@ final class ClearAlarmIT {
 
     @Test
     @Tag("long")
-    void clear_tooLittleSpaceFreed_stopsAfterFirstMember() throws Exception {
+    void clear_liveDataFillsQuota_keepsHistory() throws Exception {
         fillWithKeys();
+        etcdctl().run("del", "/fill/0/0");
+        long revision = etcdctl().revision() - 1;
+
         OperationView result = clear(agents.get(0));
+
+        assertRefusedBy(GateId.COMPACTION_HELPS, result);
+        assertTrue(result.gates().toString().contains("etcdctl del --prefix"), result.gates()::toString);
+        etcdctl().run("get", "--keys-only", "--rev=" + revision, "/fill/0/0");
+    }
+
+    @Test
+    @Tag("long")
+    void clear_tooLittleSpaceFreed_stopsAfterFirstMember() throws Exception {
+        etcdctl().run("del", "--prefix", "/fill");
+        etcdctl().run("put", "/first", "x");
+        etcdctl().run("compact", "--physical", Long.toString(etcdctl().revision()));
+        defragmentAll();
+        fillWithHistory();
+        TestAgent agent = agents.get(0);
+        OperationView result = agent.awaitResult(agent.submit(request(false).withKeepRevisions(1_000_000L)));
         assertEquals(OperationState.FAILED, result.state(), result.message());
         assertTrue(result.message().contains("1 member was defragmented"), result.message());
         assertTrue(result.message().contains("etcdctl del --prefix"), result.message());

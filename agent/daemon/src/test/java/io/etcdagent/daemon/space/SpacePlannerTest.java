@@ -219,9 +219,9 @@ class SpacePlannerTest {
     void planFromAlarm_pointsToPrefixesUnlessFreePagesExplainIt() {
         assertEquals(
                 List.of(CLEAR, PREFIXES),
-                commands(Database.of(3, 50, 950, 0).withAlarm().planner().planFromAlarm()));
+                commands(Database.of(3, 50, 950, 0).withAlarm().planner().planFromAlarm(Supervisor.SYSTEMD)));
         assertEquals(
                 List.of(CLEAR),
-                commands(Database.of(3, 50, 0, 950).withAlarm().planner().planFromAlarm()));
+                commands(Database.of(3, 50, 0, 950).withAlarm().planner().planFromAlarm(Supervisor.SYSTEMD)));
     }
 }

@@ -36,12 +36,13 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
  * A simulated operator that runs {@code health} on every host, and then runs only the actions of the suggested steps,
- * at their places. It reads no purpose, and parses no command line.
+ * at their places. It parses no command line, and reads a purpose only for a quota that it is told to set.
  *
  * <p>It takes a conditional step only if the condition is true in the simulated world, never takes an optional one, and
  * starts over with {@code health} after each change. It waits before it accepts a loss, then takes the step that keeps
@@ -63,6 +64,7 @@ public final class SimulatedOperator {
     private static final int PAUSES_WITHOUT_LOST_HOST = 4;
 
     private static final Duration CHANGE_DELAY = Duration.ofSeconds(6);
+    private static final Pattern QUOTA_SETTING = Pattern.compile("Set ETCD_QUOTA_BACKEND_BYTES=(-?[0-9]+) for ");
     private static final int MAX_CHANGES = 25;
     private static final int LOSS_COST = 2;
 
@@ -324,6 +326,11 @@ public final class SimulatedOperator {
                 .isPresent()) {
             observer.beforeRebuild(keptWrites(task));
         }
+        QUOTA_SETTING
+                .matcher(task.step().text())
+                .results()
+                .forEach(setting ->
+                        host.changeSettings(settings -> settings.withQuota(Long.parseLong(setting.group(1)))));
         Output output = shell.run(host, task.step());
         log(host.name() + "$ " + task.line(), output.outcome() + " " + output.summary(), output.steps());
 

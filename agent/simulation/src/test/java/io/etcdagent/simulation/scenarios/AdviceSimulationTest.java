@@ -630,6 +630,48 @@ class AdviceSimulationTest {
         });
     }
 
+    @ParameterizedTest
+    @CsvSource({"3, 1", "3, 2", "3, 3", "1, 1"})
+    void quotaIsLoweredBelowDatabase_isCorrectedWithoutCompaction(int members, int lowered) {
+        assertRepaired(members, cluster -> {
+            long historyBytes = 64 << 20;
+            assertTrue(cluster.fixture.clients.writeHistory(historyBytes).isPresent());
+            for (SimulatedHost host : cluster.fixture.hosts.subList(0, lowered)) {
+                host.changeSettings(settings -> settings.withQuota(8 << 20));
+                host.unit().stopManually();
+                cluster.fixture.settle();
+                host.unit().startManually();
+                cluster.fixture.settle();
+            }
+            cluster.fixture.clients.writeHistory(1);
+            cluster.fixture.settle();
+            cluster.run(cluster.host3, "alarms clear --yes", Outcome.REFUSED);
+
+            cluster.repair();
+
+            assertTrue(cluster.fixture.clients.write(cluster.host1.name()).isPresent());
+            assertTrue(cluster.host1.data().orElseThrow().dbSizeInUse() >= historyBytes);
+        });
+    }
+
+    @Test
+    void quotaIsLoweredByRestartOfAgent_isCorrectedWithoutCompaction() {
+        assertRepaired(3, cluster -> {
+            long historyBytes = 64 << 20;
+            assertTrue(cluster.fixture.clients.writeHistory(historyBytes).isPresent());
+            cluster.host3.changeSettings(settings -> settings.withQuota(8 << 20));
+            // Whether the restart notices the alarm does not matter here, but it must leave nothing in the way.
+            cluster.shell.run(cluster.host3, "etcd-agentctl restart --override preflight --reason test");
+            cluster.fixture.clients.writeHistory(1);
+            cluster.fixture.settle();
+            cluster.assertNoHostIsHealthy();
+
+            cluster.repair();
+
+            assertTrue(cluster.host1.data().orElseThrow().dbSizeInUse() >= historyBytes);
+        });
+    }
+
     @Test
     void survivorOfRollbackIsAheadOfLeader() {
         assertRepaired(3, cluster -> {

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.protocol.DiagnosisId;
@@ -39,6 +40,7 @@ import java.util.stream.Stream;
  * @param observations one observation per member
  * @param alarms the active alarms, or empty if {@code alarmsFailure} is present
  * @param alarmsFailure the error from reading the alarms
+ * @param quotas the quotas that the members run with, as far as they tell. Read only during NOSPACE
  * @param observedAtNanos the time of the probe, from {@link System#nanoTime}
  * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
  * @param marks the log positions that the members are known to have reached
@@ -68,6 +70,7 @@ public record ClusterView(
         List<MemberObservation> observations,
         List<Alarm> alarms,
         Optional<String> alarmsFailure,
+        Map<MemberId, Quota> quotas,
         long observedAtNanos,
         Optional<ClusterMismatch> clusterMismatch,
         DataLoss dataLoss,
@@ -96,6 +99,7 @@ public record ClusterView(
                 .foreignAddresses(Set.of())
                 .observations(List.of())
                 .alarms(List.of())
+                .quotas(Map.of())
                 .dataLoss(DataLoss.NONE)
                 .marks(Marks.NONE)
                 .otherClusters(List.of())

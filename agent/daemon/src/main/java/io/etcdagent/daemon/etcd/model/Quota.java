@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.model;
 
 import io.etcdagent.protocol.FileSize;
+import java.util.Comparator;
 import java.util.OptionalLong;
 
 /**
@@ -12,6 +13,10 @@ import java.util.OptionalLong;
 public record Quota(long bytes) {
 
     public static final Quota UNKNOWN = new Quota(0);
+
+    /** Orders known quotas by the room that they give, so a disabled one is the largest. */
+    public static final Comparator<Quota> BY_ROOM =
+            Comparator.comparingLong(quota -> quota.limit().orElse(Long.MAX_VALUE));
 
     /** The usage above which a database nears its quota. It is the default of the warning. */
     public static final int NEAR_PERCENT = 80;
@@ -72,6 +77,14 @@ public record Quota(long bytes) {
      */
     public boolean mayBeReachedBy(long size) {
         return refusesWritesAt(size + MAX_REQUEST_BYTES);
+    }
+
+    /**
+     * Returns whether a database cannot have grown to this size under this quota, which must have been larger then. The
+     * writes that are in flight when etcd raises NOSPACE exceed a quota only a little.
+     */
+    public boolean isFarExceededBy(long size) {
+        return bytes > 0 && size - bytes > Math.max(bytes / 4, 4 * MAX_REQUEST_BYTES);
     }
 
     /** Returns whether etcd would refuse even the agents' own writes with a database of this size. */

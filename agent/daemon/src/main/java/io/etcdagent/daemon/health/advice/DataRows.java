@@ -60,10 +60,15 @@ final class DataRows extends Rows {
                     : readLog();
         }
         Quota quota = state.host().config().map(LocalMember::quota).orElse(Quota.UNKNOWN);
-        List<Step> steps = new SpacePlanner(target, quota).planFromAlarm();
+        List<Step> steps = new SpacePlanner(target, quota)
+                .planFromAlarm(state.host().node().spelling().supervisor());
+        // A restart is as safe as the clearing, whose gates require that all members serve.
         return Plan.of(
-                        RepairAction.CLEAR_ALARM,
-                        steps.stream().map(this::onServingHost).toList())
+                        steps.get(0).operations().isEmpty() ? RepairAction.FIX_MANUALLY : RepairAction.CLEAR_ALARM,
+                        steps.stream()
+                                .map(step ->
+                                        step.place().isHere() && !step.actions().isEmpty() ? onServingHost(step) : step)
+                                .toList())
                 .unlessRefusedBy(gates.clearAlarm());
     }
 

@@ -555,7 +555,7 @@ final class FailureCatalog {
                     // The alarm cannot be cleared until one of two clusters has been discarded.
                     .unless(Evidence::noServingVoter, Evidence::twoClusters)
                     .describe("The database has reached its quota. etcd accepts only reads and deletes.")
-                    .build("Do not raise the quota until you know what is using the space."),
+                    .build("Do not raise the quota of all members until you know what is using the space."),
 
             // Exits without a more specific diagnosis
             failure(DiagnosisId.SETTINGS_REJECTED, FATAL)

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.space.MemberQuotas;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Durations;
@@ -146,8 +147,10 @@ final class ProbeConcerns {
             concerns.add(Concern.of(
                             DiagnosisId.NO_SPACE,
                             harm,
-                            "Writes are refused, because the database has reached its quota on " + names
-                                    + " (alarm NOSPACE).")
+                            MemberQuotas.of(view)
+                                    .explainAlarm()
+                                    .orElse("Writes are refused, because the database has reached its quota on " + names
+                                            + " (alarm NOSPACE)."))
                     .about(full));
         }
         if (Alarm.mayBeIncomplete(view.alarms())) {
