@@ -3,8 +3,8 @@ package io.etcdagent.daemon.inspect;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
-import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.host.time.Deadline;
+import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.backend.MvccStore;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -28,6 +28,9 @@ public final class ReadBudget {
 
     private static final int FILE_READ = 2;
 
+    /** What a key takes besides its name and value: bbolt's element (16), the revision (17) and the shortest encoding (8). */
+    private static final int MIN_BYTES_PER_KEY = 41;
+
     private final Semaphore permits = new Semaphore(MAX_READS);
 
     boolean tryAcquire() {
@@ -39,12 +42,13 @@ public final class ReadBudget {
     }
 
     /**
-     * Measures the local member's whole database in its file.
+     * Returns the least size that the local member's database can have with its current keys. It rests only on the keys
+     * in the file, because etcd goes on counting the pages that a compaction has freed until its next write.
      *
      * @return empty if other reads leave no memory for it
      * @throws IOException if etcd denies the snapshot, or the file could not be read to its end
      */
-    public Optional<SpaceUsage> measure(
+    public Optional<Long> measureMinimumSize(
             EtcdConnection member, MemberStatus status, Optional<Path> file, LongSupplier nanoClock)
             throws IOException {
         if (!permits.tryAcquire(FILE_READ)) {
@@ -59,13 +63,9 @@ public final class ReadBudget {
                     timeout,
                     store -> store.usage(
                             OptionalLong.empty(), new byte[0], OptionalInt.of(0), bytes -> checkDeadline.run()));
-            return Optional.of(SpaceUsage.of(
-                    status,
-                    usage.databaseBytes(),
-                    usage.liveBytes(),
-                    usage.oldRevisionBytes(),
-                    usage.slackBytes(),
-                    status.revision()));
+            long keys =
+                    usage.prefixes().stream().mapToLong(PrefixSizes.Size::keys).sum();
+            return Optional.of(usage.liveBytes() + keys * MIN_BYTES_PER_KEY);
         } catch (EtcdException e) {
             throw new IOException(e.getMessage(), e);
         } catch (HeldSnapshot.AbortedException e) {

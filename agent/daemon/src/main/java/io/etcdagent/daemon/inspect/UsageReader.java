@@ -164,9 +164,7 @@ final class UsageReader {
     private List<NextStep> planSteps(long liveBytes, long oldRevisionBytes, long slackBytes) {
         return query.revision() != 0
                 ? List.of()
-                : local.advisor()
-                        .spaceSteps(SpaceUsage.of(
-                                status, status.dbSize(), liveBytes, oldRevisionBytes, slackBytes, revision));
+                : local.advisor().spaceSteps(SpaceUsage.of(status, liveBytes, oldRevisionBytes, slackBytes, revision));
     }
 
     private @Nullable Long quotaBytes() {

@@ -10,7 +10,6 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.Quota;
-import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.time.Deadline;
@@ -196,8 +195,8 @@ public final class ClearAlarmOperation extends Operation {
         }
     }
 
-    /** Returns what fills the local member's database, or empty if that cannot be read. */
-    private Optional<SpaceUsage> measure(ClusterView cluster) throws InterruptedException {
+    /** Returns what the current keys take in the local member's database, or empty if that cannot be read. */
+    private Optional<Long> measure(ClusterView cluster) throws InterruptedException {
         Optional<MemberStatus> status = cluster.localStatus();
         if (status.isEmpty()) {
             return Optional.empty();
@@ -206,14 +205,14 @@ public final class ClearAlarmOperation extends Operation {
         // A read that is in the way ends within this time, if it is one of the file.
         Deadline deadline =
                 run.time().after(HeldSnapshot.timeoutFor(status.get().dbSize()));
-        AtomicReference<Optional<SpaceUsage>> usage = new AtomicReference<>(Optional.empty());
+        AtomicReference<Optional<Long>> size = new AtomicReference<>(Optional.empty());
         try {
             return run.poller(POLL_INTERVAL).pollUntilPresent(deadline, () -> {
                 run.callWithHeartbeat(
                         "measure",
-                        () -> usage.set(storage.reads()
-                                .measure(localEtcd.connection(), status.get(), file, run.time()::nanos)));
-                return usage.get();
+                        () -> size.set(storage.reads()
+                                .measureMinimumSize(localEtcd.connection(), status.get(), file, run.time()::nanos)));
+                return size.get();
             });
         } catch (IOException e) {
             log.info("Cannot measure the database before its compaction: {}", FileErrors.describe(e));

@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.space;
 
 import io.etcdagent.daemon.etcd.model.Quota;
-import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.operation.gates.GateResult;
 import io.etcdagent.protocol.Action.Etcdctl;
@@ -17,15 +16,14 @@ final class CompactionGate {
     /**
      * Judges a compaction that the clearing needs.
      *
-     * @param usage empty if the database could not be read, which must not prevent the repair of an outage
-     * @param requested whether the operator has named the revisions to keep. Only proof then refuses the compaction
+     * @param minimumSize what the current keys take. Empty if the database could not be read, which must not prevent the repair of an outage
+     * @param requested whether the operator has named the revisions to keep. A wrong setting alone then refuses nothing
      * @param etcdctl connects to one serving voter
      */
     static GateResult check(
-            MemberQuotas quotas, Optional<SpaceUsage> usage, boolean requested, Etcdctl etcdctl, Spelling spelling) {
+            MemberQuotas quotas, Optional<Long> minimumSize, boolean requested, Etcdctl etcdctl, Spelling spelling) {
         Quota quota = quotas.smallest();
-        Optional<Long> remaining = usage.map(found -> requested ? found.liveBytes() : found.bytesAfterCompaction())
-                .filter(quota::lacksRoomAt);
+        Optional<Long> remaining = minimumSize.filter(quota::lacksRoomAt);
         SpacePlanner planner = new SpacePlanner(quotas.cluster(), quotas.local());
         if (!quotas.tooSmall().isEmpty() && (!requested || remaining.isPresent())) {
             return GateResult.fail(
@@ -34,8 +32,8 @@ final class CompactionGate {
         }
         if (remaining.isPresent()) {
             return GateResult.fail(
-                    "Even without its history, the database would take " + FileSize.format(remaining.get()) + " of its "
-                            + quota.describe() + " quota.",
+                    "Even without its history, the database would take at least " + FileSize.format(remaining.get())
+                            + " of its " + quota.describe() + " quota.",
                     spelling.spell(planner.makeRoom(etcdctl, spelling.supervisor()))
                             .toArray(NextStep[]::new));
         }

@@ -151,7 +151,7 @@ final class ClearAlarmIT {
         AtomicInteger nextGroup = new AtomicInteger();
         fill(number -> nextGroup.getAndIncrement());
         etcdctl().run("compact", "--physical", Long.toString(etcdctl().revision()));
-        while (defragmentAll() <= QUOTA - QUOTA / 12) {
+        while (defragmentAll() <= QUOTA - QUOTA / 20) {
             etcdctl().run("alarm", "disarm");
             fill(number -> nextGroup.getAndIncrement());
         }
@@ -487,8 +487,9 @@ final class ClearAlarmIT {
                     TIMEOUT,
                     () -> !member.alarms(TIMEOUT).isEmpty());
             OperationView result = clear(agent);
-            Matcher setting = Pattern.compile("ETCD_QUOTA_BACKEND_BYTES=\\d+").matcher(result.message());
-            assertTrue(setting.find(), result.message());
+            Matcher setting = Pattern.compile("ETCD_QUOTA_BACKEND_BYTES=\\d+")
+                    .matcher(result.gates().toString());
+            assertTrue(setting.find(), result.gates()::toString);
 
             Path wrapper = agent.stateDirectory().resolveSibling("larger-quota");
             Files.writeString(

@@ -57,10 +57,10 @@ class MemberQuotasTest {
         return new SpacePlanner(cluster, Quota.UNKNOWN).planFromAlarm(Supervisor.SYSTEMD);
     }
 
-    private static GateView gate(ClusterView cluster, @Nullable SpaceUsage usage, boolean requested) {
+    private static GateView gate(ClusterView cluster, @Nullable Long liveMib, boolean requested) {
         return CompactionGate.check(
                         MemberQuotas.of(cluster),
-                        Optional.ofNullable(usage),
+                        Optional.ofNullable(liveMib).map(mib -> mib * MIB),
                         requested,
                         ETCDCTL,
                         ClusterFixture.SPELLING)
@@ -139,7 +139,7 @@ class MemberQuotasTest {
         assertEquals(Optional.empty(), MemberQuotas.of(cluster).explainAlarm());
         assertFalse(new SpacePlanner(cluster, Quota.UNKNOWN).keepsHistory());
         assertTrue(gate(cluster, null, false).passed());
-        assertTrue(gate(cluster, usage(size, 1, size - 1), false).passed());
+        assertTrue(gate(cluster, 1L, false).passed());
     }
 
     @Test
@@ -155,18 +155,16 @@ class MemberQuotasTest {
     void gate_liveDataFillsQuota_refusesCompaction() {
         ClusterView cluster = cluster(256, "256 256 256");
 
-        assertFalse(gate(cluster, usage(256, 240, 4), false).passed());
-        assertFalse(gate(cluster, usage(256, 240, 4), true).passed());
-        // Small keys have much overhead, which is only estimated.
-        assertFalse(gate(cluster, usage(256, 100, 1), false).passed());
-        assertTrue(gate(cluster, usage(256, 100, 1), true).passed());
+        assertFalse(gate(cluster, 240L, false).passed());
+        assertFalse(gate(cluster, 240L, true).passed());
+        assertTrue(gate(cluster, 200L, false).passed());
     }
 
     @Test
     void gate_smallerQuotaAndCompactionRequested_refusesOnlyIfInVain() {
         ClusterView cluster = cluster(40, "256 256 16");
 
-        assertTrue(gate(cluster, usage(40, 2, 38), true).passed());
-        assertFalse(gate(cluster, usage(40, 38, 2), true).passed());
+        assertTrue(gate(cluster, 2L, true).passed());
+        assertFalse(gate(cluster, 38L, true).passed());
     }
 }

@@ -17,14 +17,9 @@ public record SpaceUsage(long fileBytes, long liveBytes, long oldRevisionBytes, 
      * @param slackBytes the unused parts of the pages in use
      */
     public static SpaceUsage of(
-            MemberStatus status,
-            long fileBytes,
-            long liveBytes,
-            long oldRevisionBytes,
-            long slackBytes,
-            long revision) {
-        long freeBytes = Math.min(fileBytes, status.dbSize() - status.maxBytesInUse() + slackBytes);
-        return new SpaceUsage(fileBytes, liveBytes, oldRevisionBytes, freeBytes, revision);
+            MemberStatus status, long liveBytes, long oldRevisionBytes, long slackBytes, long revision) {
+        long freeBytes = Math.min(status.dbSize(), status.dbSize() - status.maxBytesInUse() + slackBytes);
+        return new SpaceUsage(status.dbSize(), liveBytes, oldRevisionBytes, freeBytes, revision);
     }
 
     /** Estimates the file's size after a compaction and a defragmentation. */
