@@ -143,7 +143,9 @@ public final class EtcdDiscovery {
                 reading.runningSettings(),
                 reading.sources(),
                 service.runsAsRoot() ? Optional.empty() : Optional.of(service.user()),
-                service.reloadNeeded() && !isReloadNeededGlobally(),
+                (service.reloadNeeded() && !isReloadNeededGlobally())
+                        || DropIns.hasUnloaded(
+                                Path.of("/"), unit.value(), reading.sources().unitFiles()),
                 reading.gaps().stream().filter(Gap::fatal).map(Gap::problem).toList(),
                 reading.gaps().stream()
                         .filter(gap -> !gap.fatal())
