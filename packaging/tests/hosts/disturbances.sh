@@ -151,7 +151,7 @@ scenario_disturbance_page_is_damaged() {
     assert [ "$(main_pid host2 etcd)" = "$old_pid" ] || return 1
     assert exits_with 0 ctl host3 prefixes || return 1
 
-    assert exits_with 0 ctl host2 stop || return 1
+    assert exits_with 0 ctl host2 stop --override preflight --reason 'damaged database' || return 1
     assert exits_with 0 ctl host2 recover --accept-loss host2 || return 1
     ends_incident || return 1
     assert exits_with 0 ctl host2 prefixes

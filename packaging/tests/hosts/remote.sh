@@ -353,8 +353,7 @@ scenario_remote_dry_run_predicts_rollout() {
     assert rollout_would_pause 'its data' || return 1
     assert on_host host2 sed -i /elsewhere/d /etc/default/etcd || return 1
 
-    # systemd notices a new drop-in only in a directory that it has already seen.
-    assert on_host host2 sh -c 'mkdir -p "$1" && systemctl daemon-reload' sh "${drop_in%/*}" || return 1
+    assert on_host host2 mkdir -p "${drop_in%/*}" || return 1
     on_host host2 install -m 0644 /dev/stdin "$drop_in" <<<$'[Service]\nExecStart=\nExecStart=/usr/bin/ectd'
     assert rollout_would_pause 'whether a restart is required' --if-required || return 1
     assert on_host host2 systemctl daemon-reload || return 1

@@ -135,6 +135,8 @@ public enum DiagnosisId implements WireEnum {
     JSON_GATEWAY,
     V2_DATA,
     V2_API_OFF,
+    DATA_LOCATION,
+    AGENT_LOGIN,
     BACKUP_ERRORS,
     BACKUP_AGE,
     BACKUP_SCHEDULE,

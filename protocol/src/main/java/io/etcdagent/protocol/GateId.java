@@ -64,7 +64,7 @@ public enum GateId implements WireEnum {
     DISK_SPACE("There is room for a copy of the database file.", DEFRAGMENT),
     NO_SNAPSHOT("The member is not sending a snapshot.", DEFRAGMENT),
     PREFLIGHT(
-            "etcd is expected to start and to rejoin, and does not turn off a v2 API that has keys. An unsafe start cannot be overridden.",
+            "etcd is expected to start as configured, to rejoin and to accept writes, and does not turn off a v2 API that has keys. An unsafe start cannot be overridden.",
             RESTART,
             STOP,
             RECOVER,

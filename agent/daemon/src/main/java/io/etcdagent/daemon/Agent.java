@@ -35,6 +35,7 @@ import io.etcdagent.daemon.host.systemd.EtcdTool;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.inspect.DamageScan;
 import io.etcdagent.daemon.inspect.ReadBudget;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PreflightServices;
@@ -127,8 +128,10 @@ public final class Agent implements AutoCloseable {
                 host.preflight(),
                 store,
                 new PendingRestartCheck(
-                        host.unit(), settings::readNextStart, platform::readProcess, config.stateDirectory(), time));
-        backups = Backups.create(context, cluster, config.backups(), host.backupHooks());
+                        host.unit(), settings::readNextStart, platform::readProcess, config.stateDirectory(), time),
+                config.credentials(),
+                new DamageScan(context, cluster));
+        backups = Backups.create(context, cluster, config.backups(), host.backupHooks(), preflight.examiner());
         ReplacementServices replacement =
                 ReplacementServices.create(context, cluster, host.preflight(), config.credentials(), backups::latest);
         restore = RestoreServices.create(context, replacement, config.backups().directory(), tool);
@@ -228,7 +231,7 @@ public final class Agent implements AutoCloseable {
         cluster.otherClusters().start();
 
         monitors.node().start();
-        preflight.monitor().start();
+        preflight.start();
         monitors.diagnoses().start();
         cluster.rollbacks()
                 .start(cluster.access().health()::latestFull, cluster.access().sharedState(), context.healthInterval());

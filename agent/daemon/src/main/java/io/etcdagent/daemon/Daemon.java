@@ -21,7 +21,6 @@ import io.etcdagent.daemon.host.systemd.BootId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.preflight.HostPreflight;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -87,7 +86,7 @@ final class Daemon implements AutoCloseable {
                 unit,
                 platform.createRebootCheck(),
                 platform.createBackupHooks(config, stateDirectory, time),
-                platform.createPreflight(config, HostPreflight.SANDBOXED_DIRECTORIES),
+                platform.createPreflight(config, platform.sandboxedDirectories()),
                 BootId.read(),
                 platform.createOperationStore(stateDirectory),
                 threads.connect(config, tls, () -> configTracker.current().endpoint()),

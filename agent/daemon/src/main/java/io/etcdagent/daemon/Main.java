@@ -13,6 +13,7 @@ import io.etcdagent.daemon.host.systemd.EnvironmentFile;
 import io.etcdagent.daemon.host.systemd.JournalLogFormatter;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.operation.preflight.DataPlaceCheck;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
@@ -201,6 +202,12 @@ public final class Main {
             return failUsage("only root and etcd's user can check etcd's files; run: sudo etcd-agent --check-config");
         }
         List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
+        // This command runs outside the agent's sandbox.
+        report.discoveryResult()
+                .member()
+                .filter(member -> member.settings().isCertain())
+                .ifPresent(member ->
+                        findings.addAll(DataPlaceCheck.predict(member.settings(), platform.sandboxedDirectories())));
         report.config()
                 .flatMap(config -> platform.etcdTool(config.deployment()).find())
                 .flatMap(platform.processLauncher()::blocker)

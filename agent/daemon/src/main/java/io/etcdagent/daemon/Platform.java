@@ -133,6 +133,11 @@ public class Platform {
         return new EtcdDiscovery(definitions, PROC, System.getenv());
     }
 
+    /** Returns the directories that the agent's unit hides from it. */
+    protected List<Path> sandboxedDirectories() {
+        return HostPreflight.SANDBOXED_DIRECTORIES;
+    }
+
     /**
      * Creates the preflight check for etcd's next start.
      *

@@ -19,7 +19,6 @@ import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Time;
-import io.etcdagent.daemon.operation.preflight.Preflight;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
@@ -80,8 +79,8 @@ class ChildProcessPlatform extends Platform {
     }
 
     @Override
-    protected Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
-        return super.createPreflight(config, List.of());
+    protected List<Path> sandboxedDirectories() {
+        return List.of();
     }
 
     @Override

@@ -113,7 +113,7 @@ public record AgentApi(
                 new OperationsApi(reports.operations(), restartCheck),
                 new RolloutsApi(reports.rollouts(), counters::recordRefusals),
                 new LockApi(coordination, unlocker, access),
-                new DataApi(DataReader.create(host, access, health, reads)),
+                new DataApi(DataReader.create(host, access, cluster.damage(), health, reads)),
                 acceptance::accept,
                 reports.localChecks().guard()::decide,
                 backups::view,

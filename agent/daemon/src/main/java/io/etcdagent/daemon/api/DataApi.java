@@ -67,7 +67,7 @@ final class DataApi implements AgentApi.Data {
                 yield ProblemType.CONFLICT.toException(
                         Notice.of(e.getMessage())
                                 .withDetail("etcd would crash on reading those keys, as it does at its next start.")
-                                .withDetail("To replace the data, stop and recover the member.")
+                                .withDetail("The health report says how to replace the data.")
                                 .withNext(NextStep.here(
                                         "To check a copy first",
                                         Call.of(Call.Kind.SNAPSHOT, copy.toString()),

@@ -141,7 +141,7 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     /** Returns whether to diagnose the member. A running operation knows why it is down, and reads the data itself. */
     private boolean needsDiagnosis(HealthReport report) {
         boolean unwell = report.node().verdict() != Verdict.HEALTHY
-                || !preflight.latestReport().restartBlockers().isEmpty();
+                || !preflight.latestReport().predictedFailures().isEmpty();
         return unwell && !report.node().stale() && report.operation() == null;
     }
 

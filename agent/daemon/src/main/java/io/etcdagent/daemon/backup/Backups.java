@@ -37,6 +37,10 @@ import io.etcdagent.daemon.inspect.DataReader.MemberFinder;
 import io.etcdagent.daemon.inspect.SnapshotException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException.Reason;
+import io.etcdagent.daemon.operation.preflight.Examiner;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.BackupRequest;
@@ -148,6 +152,7 @@ public final class Backups implements AutoCloseable {
     private final BackupFiles files;
     private final BackupHooks hooks;
     private final MemberFinder memberFinder;
+    private final Examiner examiner;
     private final Supplier<ClusterView> cluster;
     private final Supplier<Optional<LocalNode>> node;
     private final EtcdFailover etcd;
@@ -191,7 +196,8 @@ public final class Backups implements AutoCloseable {
     private long lastReadNanos;
 
     /** Creates the backups of this host, which are idle until {@link #start}. */
-    public static Backups create(HostContext host, ClusterServices cluster, BackupConfig config, BackupHooks hooks) {
+    public static Backups create(
+            HostContext host, ClusterServices cluster, BackupConfig config, BackupHooks hooks, Examiner examiner) {
         BackupFiles files = new BackupFiles(
                 config.directory(),
                 Volumes.ofBackups(host.stateDirectory()),
@@ -205,6 +211,7 @@ public final class Backups implements AutoCloseable {
                 files,
                 hooks,
                 access::connection,
+                examiner,
                 access::latestView,
                 cluster.identity()::node,
                 access.coordinationClient(),
@@ -219,6 +226,7 @@ public final class Backups implements AutoCloseable {
             BackupFiles files,
             BackupHooks hooks,
             MemberFinder memberFinder,
+            Examiner examiner,
             Supplier<ClusterView> cluster,
             Supplier<Optional<LocalNode>> node,
             EtcdFailover etcd,
@@ -230,6 +238,7 @@ public final class Backups implements AutoCloseable {
         this.files = files;
         this.hooks = hooks;
         this.memberFinder = memberFinder;
+        this.examiner = examiner;
         this.cluster = cluster;
         this.node = node;
         this.etcd = etcd;
@@ -503,8 +512,18 @@ public final class Backups implements AutoCloseable {
         return localNode;
     }
 
+    private void requireNoBlockingFact() throws SnapshotException {
+        List<PreflightFinding> blockers =
+                new PreflightReport(examiner.examine(Procedure.BACKUP)).blockers(Procedure.BACKUP);
+        if (!blockers.isEmpty()) {
+            throw new SnapshotException(
+                    blockers.get(0).message() + " " + blockers.get(0).remedy() + ".");
+        }
+    }
+
     /** Backs up the substitute, or else the local member, and publishes the result to the other agents. */
     private Backup backUp(Optional<Member> substitute, Consumer<TransferProgress> onProgress) throws SnapshotException {
+        requireNoBlockingFact();
         long startNanos = time.nanos();
         ClusterView view = cluster.get();
         MemberId sourceId;

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster;
 
 import io.etcdagent.daemon.cluster.assessment.DataInspector;
+import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
@@ -11,6 +12,7 @@ import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.settings.SettingsSource;
 import io.etcdagent.daemon.host.time.Time;
 import java.util.List;
@@ -23,6 +25,7 @@ public final class ClusterServices {
     private final ClusterAccess access;
     private final OtherClusterDetector otherClusters;
     private final DataInspector inspector;
+    private final KnownDamage damage;
 
     public ClusterServices(HostContext host) {
         SettingsSource settings = host.settings();
@@ -59,6 +62,10 @@ public final class ClusterServices {
                 members -> access.preview(members, rollbacks::publishedLosses),
                 time);
         inspector = new DataInspector(settings::current, connections, host.keys(), rollbacks::highWaterMark);
+        damage = new KnownDamage(
+                host.stateDirectory(),
+                host::databaseFile,
+                () -> latestView().localStatus().map(MemberStatus::memberId));
     }
 
     /** Returns the result of the latest health check. Does not block. */
@@ -80,6 +87,10 @@ public final class ClusterServices {
 
     public OtherClusterDetector otherClusters() {
         return otherClusters;
+    }
+
+    public KnownDamage damage() {
+        return damage;
     }
 
     public DataInspector inspector() {

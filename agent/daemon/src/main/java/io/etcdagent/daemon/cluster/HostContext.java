@@ -50,6 +50,11 @@ public record HostContext(
                         new DataDirectory(member.settings().dataDirectory().value(), member.walDirectory()));
     }
 
+    /** Returns etcd's database file according to its settings, which may be the wrong one. */
+    public Optional<Path> databaseFile() {
+        return settings.current().map(member -> member.settings().databaseFile());
+    }
+
     public EtcdHttp newHttpClient() {
         return network.newHttpClient(tls, time::nanos);
     }

@@ -119,7 +119,7 @@ public record ConfigReport(
         return new ConfigReport(values, errors, config, discoveryResult, others)
                 .withProblems(preflight.findings().stream()
                         .map(finding -> new ConfigProblem(
-                                finding.blocksRestart(),
+                                finding.predictsFailure(),
                                 finding.message(),
                                 NextStep.joinForTerminal(spelling.spell(finding.nextSteps()))))
                         .toList());

@@ -139,7 +139,7 @@ public record HealthReports(
         // A diagnosis says what keeps the agent out, and includes what the preflight has found.
         boolean shutOut = !diagnosis.isEmpty() && view.quorum() == Quorum.UNKNOWN;
         boolean blocked =
-                !localChecks.preflight().latestReport().restartBlockers().isEmpty();
+                !localChecks.preflight().latestReport().predictedFailures().isEmpty();
         for (Notice problem : agentProblems.find(view, spelling)) {
             others.add(Concern.of(DiagnosisId.AGENT_SETUP, Harm.IMPAIRMENT, problem.summary())
                     .local()

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.inspect;
 
 import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
@@ -144,7 +145,7 @@ public final class DataReader {
      *
      * @param file returns the file according to etcd's settings, or empty if they are unknown. It may be the wrong one.
      */
-    public record LocalDatabase(Supplier<Optional<Path>> file, SpaceAdvisor advisor) {}
+    public record LocalDatabase(Supplier<Optional<Path>> file, KnownDamage damage, SpaceAdvisor advisor) {}
 
     private final EtcdFailover members;
     private final MemberFinder finder;
@@ -154,13 +155,12 @@ public final class DataReader {
     private final PagePlanner.PageSizes sizes;
     private final ReadBudget budget;
 
-    public static DataReader create(HostContext host, ClusterAccess cluster, SpaceAdvisor advisor, ReadBudget budget) {
-        Supplier<Optional<Path>> file =
-                () -> host.settings().current().map(member -> member.settings().databaseFile());
+    public static DataReader create(
+            HostContext host, ClusterAccess cluster, KnownDamage damage, SpaceAdvisor advisor, ReadBudget budget) {
         return new DataReader(
                 cluster.newDataClient(),
                 cluster::connection,
-                new LocalDatabase(file, advisor),
+                new LocalDatabase(host::databaseFile, damage, advisor),
                 host.time()::nanos,
                 PagePlanner.PageSizes.DEFAULT,
                 budget);
@@ -191,7 +191,7 @@ public final class DataReader {
         this.members = members;
         this.finder = finder;
         this.local = local;
-        this.damage = new KnownDamage(local.file());
+        this.damage = local.damage();
         this.nanoClock = nanoClock;
         this.sizes = sizes;
     }

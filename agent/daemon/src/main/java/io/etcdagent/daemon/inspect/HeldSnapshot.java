@@ -88,7 +88,7 @@ public final class HeldSnapshot<T> implements SnapshotReceiver {
      *
      * @throws IOException if the file could not be read to its end
      */
-    public static Optional<String> findDamage(
+    static Optional<String> findDamage(
             EtcdConnection member, Optional<Path> path, Duration timeout, LongSupplier nanoClock)
             throws EtcdException, IOException {
         Runnable checkDeadline = abortAt(Deadline.after(timeout, nanoClock));

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.inspect;
 
+import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;

@@ -22,8 +22,13 @@ import io.etcdagent.daemon.operation.gates.StopGates.LockState;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.daemon.operation.preflight.Examiner;
+import io.etcdagent.daemon.operation.preflight.FactTable;
+import io.etcdagent.daemon.operation.preflight.FactTable.Effect;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -34,9 +39,11 @@ import io.etcdagent.systemd.Systemctl;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.BiPredicate;
 import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 
 /**
  * Collects the input of the gates (the safety checks), and evaluates the gates for stopping etcd: in dry runs, in rollouts and
@@ -133,8 +140,8 @@ public final class GateCheck {
     }
 
     /**
-     * Evaluates the gates that every stop of etcd needs: that etcd could start again, and that no other unit stops with it. They
-     * depend only on this host, and so need no quorum. Every operation that stops etcd adds them to its own gates.
+     * Evaluates the gates that depend only on this host, and so need no quorum: that no fact about it refuses the procedure,
+     * and that no other unit stops with etcd. Every operation adds them to its own gates.
      */
     public List<GateView> checkHost(GateStage stage) {
         return checkHost(stage, localEtcd::runPreflight);
@@ -144,16 +151,13 @@ public final class GateCheck {
     public List<GateView> checkHost(GateStage stage, Supplier<PreflightReport> preflight) {
         OperationKind kind = stage.request().kind();
         List<GateView> gates = new ArrayList<>();
-        if (kind.createsNewMember()) {
-            gates.add(PreflightGate.checkReplacement(preflight.get(), kind, stage.overrides(), localEtcd.spelling()));
+        // The final check before the point of no return has to be quick, but a new member's start is judged only here.
+        // The other steps of a rebuild rely on its dry run, which the client requests on every host.
+        if (kind.createsNewMember() || !(stage.recordWritten() || kind.isPartOfRebuild())) {
+            checkFacts(stage, preflight).ifPresent(gates::add);
         }
         if (!kind.stopsEtcd() || stage.recordWritten()) {
-            // Either etcd is not stopped, or this is the final check before the stop, which has to be quick.
             return gates;
-        }
-        // Skipped for a recovery, a join, a leave or a rebuild, which are about to give up the member's data.
-        if (!kind.changesLocalMember() && !kind.isPartOfRebuild()) {
-            checkNextStart(stage, preflight).ifPresent(gates::add);
         }
         if (kind == OperationKind.STOP_FOR_REBOOT) {
             gates.add(checkBoot());
@@ -162,20 +166,31 @@ public final class GateCheck {
         return gates;
     }
 
-    /** Checks that etcd could start again with its data. For a stop without a restart, empty unless the WAL is damaged. */
-    private Optional<GateView> checkNextStart(GateStage stage, Supplier<PreflightReport> preflight) {
-        Optional<PreflightFinding> wal = localEtcd.checkWal();
+    /** Applies the table to the facts about this host. Returns empty if a procedure that starts no etcd has nothing to show. */
+    private Optional<GateView> checkFacts(GateStage stage, Supplier<PreflightReport> preflight) {
+        Procedure procedure = Procedure.of(stage.request().kind());
+        List<PreflightFinding> examined =
+                stage.recordWritten() ? List.of() : localEtcd.examiner().examine(procedure);
+        // The preflight reads etcd's disk, which may hang, so only a procedure that needs its facts waits for it.
+        boolean needsPreflight = Stream.of(Kind.values())
+                .filter(fact -> !Examiner.FACTS.contains(fact))
+                .anyMatch(fact -> FactTable.effectOf(fact, procedure) != Effect.NONE);
         PreflightReport report = PreflightReport.PASSED;
-        if (stage.request().kind().beginsRestart()) {
+        if (needsPreflight) {
             report = preflight.get();
-        } else if (wal.isEmpty()
-                || (!stage.request().allowOutage() && preflight.get().has(PreflightFinding.Kind.NO_DATA))) {
-            // Without a restart, only a damaged WAL counts, because the operator may be stopping etcd to fix any other
-            // finding. Even that is ignored if etcd's files were deleted or replaced (NO_DATA): the health report shows
-            // it already, and the stop is the repair. With --allow-outage, no quorum may remain, so the WAL counts.
-            return Optional.empty();
         }
-        return Optional.of(PreflightGate.checkRestart(report.with(wal), stage.overrides(), localEtcd.spelling()));
+        report = report.with(examined);
+        // If etcd's files were deleted or replaced, the health report shows it already, and the stop is the repair.
+        // With --allow-outage, no quorum may remain, so the WAL counts.
+        if (procedure == Procedure.STOP
+                && report.has(Kind.WAL_UNUSABLE)
+                && !stage.request().allowOutage()
+                && preflight.get().has(Kind.NO_DATA)) {
+            report = report.excluding(Set.of(Kind.WAL_UNUSABLE));
+        }
+        return needsPreflight || !report.concerning(procedure).findings().isEmpty()
+                ? Optional.of(PreflightGate.check(report, procedure, stage.overrides(), localEtcd.spelling()))
+                : Optional.empty();
     }
 
     /** Passes if etcd and the agent start at boot. A reboot cancels the rescue timer, and only the agent removes the record. */

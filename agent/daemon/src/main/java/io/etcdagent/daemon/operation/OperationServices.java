@@ -60,7 +60,7 @@ public record OperationServices(
                 () -> findListenUrls(host),
                 etcdctl,
                 preflight::checkForGate,
-                preflight.monitor()::checkWal,
+                preflight.examiner(),
                 preflight.pendingRestart()::check,
                 cluster.identity()::configuredMember,
                 cluster.identity()::node,

@@ -14,7 +14,10 @@ import io.etcdagent.daemon.operation.GateCheck;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
+import io.etcdagent.daemon.operation.preflight.LoginCheck;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.daemon.operation.state.JoinPlan.ReplacedMember;
 import io.etcdagent.daemon.recover.JoinGates.HostState;
 import io.etcdagent.daemon.recover.JoinGates.JoinContext;
@@ -231,11 +234,12 @@ final class JoinGateCheck {
         return Optional.empty();
     }
 
-    /** Checks the agent's permissions by listing the users, which requires the same role as a membership change. */
+    /** Returns why the agent may not change the members of the cluster at the endpoint, or why that is unknown. */
     private Optional<String> findPermissionError(URI endpoint) {
         try {
-            services.connections().get(endpoint).users(CALL_TIMEOUT);
-            return Optional.empty();
+            return LoginCheck.findMissingRole(services.connections().get(endpoint))
+                    .filter(finding -> finding.effectOn(Procedure.JOIN).refuses())
+                    .map(PreflightFinding::remedy);
         } catch (EtcdException e) {
             return Optional.of(e.getMessage());
         }

@@ -8,6 +8,9 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.operation.gates.GateResult;
+import io.etcdagent.daemon.operation.gates.PreflightGate;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
@@ -53,7 +56,12 @@ final class RestoreGates {
             SourceContents contents, HostProfile host, boolean joins, Set<GateId> overrides) {
         return List.of(
                 compatibleVersion(contents, host).toView(GateId.UPGRADE_PATH),
-                withinQuota(contents, host).toView(GateId.NO_ALARM, false, overrides),
+                PreflightGate.checkAs(
+                        GateId.NO_ALARM,
+                        Kind.QUOTA_BELOW_SOURCE,
+                        Procedure.REBUILD,
+                        withinQuota(contents, host),
+                        overrides),
                 agentAdmitted(contents, host, joins).toView(GateId.AGENT_ADMITTED, false, overrides));
     }
 

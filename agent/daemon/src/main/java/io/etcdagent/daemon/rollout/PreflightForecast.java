@@ -137,6 +137,10 @@ record PreflightForecast(RolloutView rollout, Map<String, Answer> answers, Set<S
                     case INVALID_CERTIFICATE -> "a certificate would not be accepted";
                     case NO_DATA, WRONG_DATA, NO_DATABASE, VOLUME_NOT_MOUNTED -> "etcd would not find its data";
                     case WAL_UNUSABLE -> "etcd could not start again from its WAL";
+                    case DATABASE_DAMAGED -> "the database is damaged";
+                    case QUOTA_BELOW_DATABASE -> "the database would exceed the new quota";
+                    case RELOAD_PENDING -> "etcd's unit has changed, and needs a daemon-reload";
+                    case LEADER_NOT_MOVABLE -> "the agent's login may not transfer the leadership";
                     case VERSION_SKEW -> "the installed etcd does not fit the cluster's version";
                     case PEER_URL_MISMATCH -> "etcd's peer URL would change";
                     case V2_API_OFF -> "the v2 API would be turned off, although it has keys";

@@ -22,7 +22,7 @@ import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
-import io.etcdagent.daemon.operation.preflight.StartSafety;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.RolloutKind;
@@ -223,7 +223,7 @@ public final class PreflightSurvey {
                                 .filter(FieldRules::isId)
                                 .limit(MAX_SETTINGS)
                                 .toList(),
-                        !StartSafety.judge(report, Optional.empty()).safe()));
+                        report.forbids(Procedure.RESTART)));
     }
 
     /** Writes an answer unless etcd has it. The listener is also called whenever the watch is replaced. */

@@ -6,13 +6,18 @@ import static io.etcdagent.daemon.operation.gates.GateResult.fail;
 import static io.etcdagent.daemon.operation.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.RemainingQuorum;
+import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.GateResult;
+import io.etcdagent.daemon.operation.gates.PreflightGate;
 import io.etcdagent.daemon.operation.gates.StopGates;
 import io.etcdagent.daemon.operation.gates.StopGates.LockState;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import java.util.ArrayList;
@@ -37,13 +42,30 @@ public final class ClearAlarmGates {
         if (!reachable.passed()) {
             return List.of(reachable);
         }
-        return Gate.pruneCauses(List.of(
+        List<GateView> gates = new ArrayList<>(List.of(
                 reachable,
                 noSpaceAlarm(cluster).toView(GateId.NOSPACE_ACTIVE),
                 StopGates.noAlarm(cluster, Set.of(Alarm.Type.NOSPACE)).toView(GateId.NO_ALARM),
                 allMembersHealthy(cluster).toView(GateId.ALL_MEMBERS_HEALTHY),
                 StopGates.noOtherDisruption(record).toView(GateId.NO_OTHER_DISRUPTION),
                 StopGates.lockAvailable(lock).toView(GateId.LOCK_AVAILABLE)));
+        findDamage(cluster).ifPresent(gates::add);
+        return Gate.pruneCauses(gates);
+    }
+
+    /** Every member is defragmented, so the damage that another agent has published counts too. */
+    private static Optional<GateView> findDamage(ClusterView cluster) {
+        return cluster.findings().stream()
+                .filter(finding -> finding.symptom() == Symptom.DATABASE_DAMAGED)
+                .findFirst()
+                .map(finding -> fail(
+                        finding.describe(cluster) + ", and a defragmentation would crash it.",
+                        // The alarm blocks the restart lock, and with it the agent's own stop and recovery.
+                        RemainingQuorum.of(cluster).without(finding.member()).answer() == RemainingQuorum.Answer.YES
+                                ? "Stop etcd on that host with systemctl. The health report there then says how to replace it."
+                                : "The cluster cannot spare that member. Restore a backup."))
+                .map(result -> PreflightGate.checkAs(
+                        GateId.PREFLIGHT, Kind.DATABASE_DAMAGED, Procedure.CLEAR_ALARM, result, Set.of()));
     }
 
     private static Optional<String> findReadError(ClusterView cluster) {

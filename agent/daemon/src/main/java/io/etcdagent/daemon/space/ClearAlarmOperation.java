@@ -174,8 +174,10 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     private ClusterView requireGates() throws OperationAbortedException {
+        localEtcd.examiner().scanDatabase();
         GateInput input = collect();
         refuseIfAnyFails(failedGates(input));
+        refuseIfAnyFails(services.gates().checkHost(GateStage.withoutLock(run)));
         return input.cluster();
     }
 

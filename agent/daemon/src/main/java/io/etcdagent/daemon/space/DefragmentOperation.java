@@ -1,15 +1,12 @@
 package io.etcdagent.daemon.space;
 
-import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
-import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.spelling.Spelling;
-import io.etcdagent.daemon.inspect.HeldSnapshot;
 import io.etcdagent.daemon.operation.GateStage;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -80,6 +77,7 @@ public final class DefragmentOperation extends Operation {
             gates.addAll(Gate.check(StopGates.GATES, input, stage.overrides()));
             gates.add(DefragmentGates.checkLocalDisk(
                     input.cluster(), storage.localFree().get(), stage.overrides()));
+            gates.addAll(services.gates().checkHost(stage));
         }
         gates.add(DefragmentGates.checkNoSnapshot(
                 storage.sendingSnapshot().apply(localEtcd.endpoint()), stage.overrides()));
@@ -108,25 +106,15 @@ public final class DefragmentOperation extends Operation {
         if (cluster.localMember().filter(Member::learner).isPresent()) {
             return Optional.of(refusal.withDetail(name + " is a learner, which etcd does not defragment."));
         }
-        return Optional.ofNullable(status)
-                .flatMap(this::findDamage)
-                .map(problem -> refusal.withNotice(refusal.notice()
-                        .withDetail("The database of " + name + " is damaged: " + problem + ".")
-                        .withNext(localEtcd.spelling().spell(Steps.STOP_AND_RECOVER))));
-    }
-
-    /** A member serves until it reads a damaged page, which either method makes it do. A file that cannot be read is no obstacle. */
-    private Optional<String> findDamage(MemberStatus status) {
-        try {
-            return HeldSnapshot.findDamage(
-                    localEtcd.connection(),
-                    localEtcd.databaseSwap().map(DatabaseSwap::database),
-                    HeldSnapshot.timeoutFor(status.dbSize()),
-                    run.time()::nanos);
-        } catch (EtcdException | IOException e) {
-            log.info("Cannot check the database before its defragmentation: {}", FileErrors.describe(e));
+        if (status == null) {
             return Optional.empty();
         }
+        // A member serves until it reads a damaged page, which either method makes it do.
+        localEtcd.examiner().scanDatabase();
+        List<GateView> failedGates = Gate.failed(services.gates().checkHost(GateStage.withoutLock(run)));
+        return failedGates.isEmpty()
+                ? Optional.empty()
+                : Optional.of(OperationResult.refused(run.request().kind(), failedGates));
     }
 
     @Override

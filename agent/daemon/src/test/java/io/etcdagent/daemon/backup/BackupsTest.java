@@ -196,6 +196,7 @@ class BackupsTest {
                         (proxy, method, arguments) -> {
                             throw new UnsupportedOperationException(method.getName());
                         }),
+                procedure -> List.of(),
                 () -> ClusterFixture.of(1).cluster(),
                 () -> Optional.of(new LocalNode(ClusterFixture.CLUSTER_ID, id(1), "m1", "host1")),
                 etcd,

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.inspect;
 
+import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.inspect.DataReader.LocalDatabase;
 import io.etcdagent.datadir.MemberFiles;
@@ -20,7 +21,9 @@ final class LocalDatabases implements DataReader.SpaceAdvisor {
     }
 
     static LocalDatabase of(Path file) {
-        return new LocalDatabase(() -> Optional.of(file), new LocalDatabases());
+        // That state directory does not exist, so no reader inherits the damage that another has found.
+        KnownDamage damage = new KnownDamage(file.resolveSibling("state"), () -> Optional.of(file), Optional::empty);
+        return new LocalDatabase(() -> Optional.of(file), damage, new LocalDatabases());
     }
 
     @Override

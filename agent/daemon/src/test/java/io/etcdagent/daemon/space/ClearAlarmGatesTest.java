@@ -2,6 +2,8 @@ package io.etcdagent.daemon.space;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.StopGates.LockState;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
@@ -25,6 +27,20 @@ final class ClearAlarmGatesTest {
     void check_afterRollback_passes() {
         assertEquals(List.of(), failedGates(fullCluster().lostWrites("lost writes")));
         assertEquals(List.of(), failedGates(fullCluster().rolledBack(2)));
+    }
+
+    @Test
+    void check_anotherMemberIsKnownToBeDamaged_fails() {
+        assertEquals(
+                List.of(GateId.PREFLIGHT.wireName()),
+                failedGates(fullCluster().finding(Finding.of(Symptom.DATABASE_DAMAGED, ClusterFixture.id(2)))));
+    }
+
+    /** A defragmentation does not read the WAL. */
+    @Test
+    void check_walIsUnusable_passes() {
+        assertEquals(
+                List.of(), failedGates(fullCluster().finding(Finding.of(Symptom.WAL_UNUSABLE, ClusterFixture.id(2)))));
     }
 
     private static ClusterFixture fullCluster() {

@@ -18,6 +18,7 @@ import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.simulation.kernel.SimulatedTime;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 
 /** An agent process that runs the production {@link Agent} on a simulated host, without the listeners. */
@@ -78,6 +79,7 @@ public final class SimulatedAgent {
                 files,
                 newBackupHooks(),
                 nameOrId -> cluster.connection(""),
+                procedure -> List.of(),
                 cluster::latestView,
                 agent.identity()::node,
                 cluster.coordinationClient(),

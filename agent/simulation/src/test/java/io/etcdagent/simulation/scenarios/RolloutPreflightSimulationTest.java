@@ -13,6 +13,9 @@ import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
@@ -102,6 +105,33 @@ class RolloutPreflightSimulationTest {
 
     private static void changePeerUrl(SimulatedHost host) {
         host.changeSettings(settings -> settings.withPeerUrl(URI.create("http://" + host.name() + ":2381")));
+    }
+
+    @Test
+    void restart_quotaIsLoweredBelowDatabase_isRefusedUntilItIsCorrected() {
+        Scheduler.runMany(1, scheduler -> {
+            Cluster cluster = new Cluster(scheduler);
+            RepairFixture fixture = cluster.fixture;
+            assertTrue(fixture.clients.writeLiveData(40 << 20).isPresent());
+            fixture.settle();
+
+            cluster.broken.changeSettings(settings -> settings.withQuota(16 << 20));
+
+            assertEquals(
+                    List.of("Would pause at host2: the database would exceed the new quota (quota-backend-bytes)."),
+                    cluster.predict(RESTART));
+            cluster.assertRefused(() -> cluster.submit(cluster.origin, RESTART));
+            assertTrue(fixture.submit(cluster.broken, OperationRequest.of(OperationKind.RESTART))
+                    .isPresent());
+            fixture.awaitIdle(cluster.broken);
+            assertEquals(
+                    OperationState.REFUSED,
+                    fixture.lastOperation(cluster.broken).state());
+
+            // Still lower than before, but with room.
+            cluster.broken.changeSettings(settings -> settings.withQuota(80 << 20));
+            cluster.assertSucceeds(cluster.origin, RESTART);
+        });
     }
 
     @Test

@@ -30,6 +30,7 @@ public enum StoredFormat {
     MEMBERS(1),
     HIGH_WATER_FILE(1),
     BASELINE(1),
+    DAMAGE(1),
     DEPENDENTS(1),
     BEFORE(1),
     DIVERGENCE(1),

@@ -46,6 +46,10 @@ public final class Steps {
             .withOverrides(List.of(GateId.PREFLIGHT.wireName()))
             .withReason("damaged WAL"));
 
+    public static final Operate STOP_DESPITE_DAMAGE = new Operate(OperationRequest.of(OperationKind.STOP)
+            .withOverrides(List.of(GateId.PREFLIGHT.wireName()))
+            .withReason("damaged database"));
+
     public static final Step LEAVE =
             Step.here("To retire this host", Operate.LEAVE).optional();
 

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.time.DedupLogger;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import java.util.function.Function;
@@ -88,6 +89,15 @@ public final class StateFile<T extends Record> {
                     e.toString(),
                     consequence);
             return false;
+        }
+    }
+
+    /** Deletes the file. A failure is only logged, like that of a write. */
+    public void delete() {
+        try {
+            Files.deleteIfExists(path());
+        } catch (IOException e) {
+            log.warn("Cannot delete {}: {}", path(), e.toString());
         }
     }
 

@@ -151,7 +151,8 @@ public enum Symptom implements WireEnum {
             Category.IMPAIRMENT,
             DiagnosisId.PREFLIGHT,
             "etcd on {member} writes to files that were deleted or replaced"),
-    WAL_UNUSABLE(Category.IMPAIRMENT, DiagnosisId.PREFLIGHT, "etcd on {member} could not start again from its WAL");
+    WAL_UNUSABLE(Category.IMPAIRMENT, DiagnosisId.PREFLIGHT, "etcd on {member} could not start again from its WAL"),
+    DATABASE_DAMAGED(Category.IMPAIRMENT, DiagnosisId.PREFLIGHT, "The database of {member} is damaged");
 
     /** How a symptom affects the cluster. */
     public enum Category {
@@ -207,7 +208,7 @@ public enum Symptom implements WireEnum {
 
     /** Returns whether the member serves, but could not start again from the files that it has. */
     public boolean isLossOfFiles() {
-        return this == FILES_REPLACED || this == WAL_UNUSABLE;
+        return this == FILES_REPLACED || this == WAL_UNUSABLE || this == DATABASE_DAMAGED;
     }
 
     /** Returns whether a member's own URLs contradict each other. */

@@ -49,6 +49,11 @@ public record Quota(long bytes) {
         return bytes > 0 ? OptionalLong.of(bytes) : OptionalLong.empty();
     }
 
+    /** Returns whether this is a limit, and the other quota allows more. */
+    public boolean isBelow(Quota other) {
+        return bytes > 0 && (other.bytes < 0 || bytes < other.bytes);
+    }
+
     /** Returns how much of the limit a size is, or 0 without a limit. */
     public double percentOf(long size) {
         return bytes > 0 ? 100.0 * size / bytes : 0;

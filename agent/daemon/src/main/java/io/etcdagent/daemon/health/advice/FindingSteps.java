@@ -173,7 +173,7 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
                 Thresholds.freeFileDescriptors(cluster.find(finding.member()), supervisor).stream()
                         .map(this::there)
                         .toList();
-            case FILES_REPLACED, WAL_UNUSABLE ->
+            case FILES_REPLACED, WAL_UNUSABLE, DATABASE_DAMAGED ->
                 finding.isReported() ? List.of(there("To see the fix", Show.CAUSE)) : List.of();
         };
     }

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.operation.gates.StopGates.LockState;
 import io.etcdagent.daemon.operation.gates.StopGates.RecordState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.daemon.recover.JoinGates;
 import io.etcdagent.daemon.recover.JoinGates.HostState;
 import io.etcdagent.daemon.recover.JoinGates.JoinContext;
@@ -43,8 +44,8 @@ import java.util.stream.Stream;
  * conditions. Performs no I/O.
  *
  * <p>Each method returns the root causes of a refusal, and nothing if the operation would run or only ask for the
- * operator's word. What only the operation itself measures counts as favorable: etcd's binary, the free disk space and
- * the agent's permissions. So does the restart lock, for which an operation waits.
+ * operator's word. What only the operation itself measures counts as favorable: etcd's binary and the free disk space.
+ * So does the restart lock, for which an operation waits.
  */
 public final class GatePreview {
 
@@ -93,12 +94,19 @@ public final class GatePreview {
     }
 
     public List<GateView> stop() {
-        return refusals(OperationKind.STOP, stopGates(false), List.of());
+        // The step that replaces a damaged member carries the override.
+        PreflightReport others = preflight.excluding(Set.of(Kind.WAL_UNUSABLE, Kind.DATABASE_DAMAGED));
+        return refusals(OperationKind.STOP, stopGates(false), List.of(check(others, Procedure.STOP)));
     }
 
     /** Returns whether the stop of a member that is to be replaced needs an override, because it could not start again. */
     public boolean isWalUnusable() {
         return preflight.has(Kind.WAL_UNUSABLE);
+    }
+
+    /** Like {@link #isWalUnusable}, for the database. */
+    public boolean isDatabaseDamaged() {
+        return preflight.has(Kind.DATABASE_DAMAGED);
     }
 
     /** Judges the restart that follows an update of the member's peer URL. */
@@ -108,8 +116,7 @@ public final class GatePreview {
 
     /** Judges only etcd's next start, once the member list has its peer URL. */
     public List<GateView> nextStartAfterUpdate() {
-        return refusals(List.of(
-                PreflightGate.checkRestart(preflight.excluding(Set.of(Kind.PEER_URL_MISMATCH)), Set.of(), spelling)));
+        return refusals(List.of(check(preflight.excluding(Set.of(Kind.PEER_URL_MISMATCH)), Procedure.RESTART)));
     }
 
     private List<GateView> stopGates(boolean allowOutage) {
@@ -161,7 +168,7 @@ public final class GatePreview {
     }
 
     private List<GateView> replacement(OperationKind kind, List<GateView> gates) {
-        return refusals(kind, gates, List.of(PreflightGate.checkReplacement(preflight, kind, Set.of(), spelling)));
+        return refusals(kind, gates, List.of(check(preflight, Procedure.of(kind))));
     }
 
     /** Judges whether the cluster allows a rebuild on the host of a member. Its data is up to that host. */
@@ -191,7 +198,10 @@ public final class GatePreview {
     public List<GateView> clearAlarm() {
         List<GateView> gates = ClearAlarmGates.check(target, FREE_LOCK, record(any -> false));
         return state.process() == Assessment.ProcessState.SERVING
-                ? refusals(OperationKind.CLEAR_ALARM, gates, List.of())
+                ? refusals(
+                        OperationKind.CLEAR_ALARM,
+                        gates,
+                        List.of(check(preflight.excluding(Set.of(Kind.DATABASE_DAMAGED)), Procedure.CLEAR_ALARM)))
                 : refusals(gates);
     }
 
@@ -206,6 +216,10 @@ public final class GatePreview {
                         ? new RecordState.Owned(record.operation())
                         : new RecordState.OwnedByOther(record.describe()))
                 .orElseGet(RecordState.None::new);
+    }
+
+    private GateView check(PreflightReport report, Procedure procedure) {
+        return PreflightGate.check(report, procedure, Set.of(), spelling);
     }
 
     private static <C> List<GateView> check(List<Gate<C>> gates, Predicate<GateId> selection, C context) {

@@ -14,6 +14,7 @@ import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep.Condition;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import java.util.List;
@@ -114,6 +115,13 @@ final class ReplacementRows extends Rows {
      * serves their data until it stops.
      */
     private Plan stopServingMember() {
+        if (otherVoters().isEmpty() && gates.isDatabaseDamaged()) {
+            // A backup of this member would be discarded as corrupt, and a stop would begin the outage.
+            return Plan.manualFix(Steps.previewRebuild(
+                    Place.HERE,
+                    "No other member has the data. To preview the restore of a backup",
+                    Optional.of("FILE")));
+        }
         if (otherVoters().isEmpty()) {
             return Plan.of(
                     RepairAction.STOP,
@@ -148,6 +156,9 @@ final class ReplacementRows extends Rows {
     private Action chooseStop() {
         if (!gates.stop().isEmpty()) {
             return Control.STOP;
+        }
+        if (gates.isDatabaseDamaged()) {
+            return Steps.STOP_DESPITE_DAMAGE;
         }
         return gates.isWalUnusable() ? Steps.STOP_DESPITE_WAL : Operate.STOP;
     }

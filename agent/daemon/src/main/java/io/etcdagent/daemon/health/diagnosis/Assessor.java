@@ -139,7 +139,7 @@ final class Assessor {
                                 .filter(match -> match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED)
                                 .flatMap(match -> match.line().stream())
                                 .map(line -> config.settings().findMentioned(line)),
-                        FirstStartEvidence.relevantPreflight(evidence).restartBlockers().stream()
+                        FirstStartEvidence.relevantPreflight(evidence).predictedFailures().stream()
                                 .map(finding -> finding.findConcerned(config.settings()))))
                 .filter(names -> !names.isEmpty())
                 .findFirst()
@@ -252,6 +252,7 @@ final class Assessor {
             return DiskEvidence.implausibleRollbackClaim(evidence).isPresent() ? Data.SUSPECT : Data.ROLLED_BACK;
         }
         if (preflight.has(Kind.WAL_UNUSABLE)
+                || preflight.has(Kind.DATABASE_DAMAGED)
                 || evidence.localMember().filter(evidence.cluster()::isDiverged).isPresent()) {
             return Data.DAMAGED;
         }

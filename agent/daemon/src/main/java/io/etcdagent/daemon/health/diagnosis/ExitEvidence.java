@@ -185,7 +185,8 @@ final class ExitEvidence {
         // The kubelet tries every change by itself, so a faulty manifest is why it has not.
         PreflightReport preflight = evidence.context().preflight();
         if (evidence.unitStopped().isMet()
-                || (preflight.pod().isPresent() && !preflight.restartBlockers().isEmpty())) {
+                || (preflight.pod().isPresent()
+                        && !preflight.predictedFailures().isEmpty())) {
             return ConditionResult.unmet(evidence.describeUnit());
         }
         return evidence.change()

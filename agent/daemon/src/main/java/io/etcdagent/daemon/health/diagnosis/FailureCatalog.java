@@ -657,6 +657,7 @@ final class FailureCatalog {
         }
         boolean unusableData = finding.kind() == PreflightFinding.Kind.NO_DATA
                 || finding.kind() == PreflightFinding.Kind.WAL_UNUSABLE
+                || finding.kind() == PreflightFinding.Kind.DATABASE_DAMAGED
                 || finding.kind() == PreflightFinding.Kind.CLUSTER_REPLACED
                 || (finding.kind() == PreflightFinding.Kind.WRONG_DATA && !healthy);
         DiagnosisId id = switch (finding.kind()) {
@@ -667,7 +668,7 @@ final class FailureCatalog {
         Failure.Builder entry =
                 failure(id, finding.blocksStart() ? FATAL : DEGRADED).describe(finding.message());
         if (!healthy
-                && finding.blocksRestart()
+                && finding.predictsFailure()
                 && !finding.blocksStart()
                 && finding.kind() != PreflightFinding.Kind.PEER_URL_MISMATCH) {
             entry.thenRetry();
@@ -678,7 +679,7 @@ final class FailureCatalog {
                 .toList();
         return (unusableData ? entry.explain(finding.remedy() + ".") : entry.nextStep(evidence -> steps))
                 .build(
-                        finding.blocksRestart()
+                        finding.predictsFailure()
                                 ? "Do not start or restart etcd, or reboot this host, until this is fixed."
                                 : "This alone is no reason to replace the member.",
                         unusableData ? OPERATOR_DECISION : NOT_RECOMMENDED);
@@ -718,7 +719,7 @@ final class FailureCatalog {
         String fix = switch (evidence.unitError().orElse(OsError.NOT_FOUND)) {
             case EXEC -> "Install the program, or correct ExecStart=";
             case ENVIRONMENT_FILE ->
-                evidence.context().preflight().restartBlockers().stream()
+                evidence.context().preflight().predictedFailures().stream()
                                 .findFirst()
                                 .map(finding -> finding.message() + " ")
                                 .orElse("")

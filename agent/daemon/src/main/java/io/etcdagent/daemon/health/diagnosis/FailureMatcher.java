@@ -271,7 +271,7 @@ final class FailureMatcher {
                 case CLUSTER_ROLLED_BACK, MEMBER_ROLLED_BACK -> false;
                 // An ignored setting may explain a failure, but is not worth reporting for a healthy member.
                 case IGNORED_SETTINGS -> !healthy;
-                default -> finding.blocksStart() || (finding.blocksRestart() && !exitQuoted);
+                default -> finding.blocksStart() || (finding.predictsFailure() && !exitQuoted);
             };
             if (relevant) {
                 Match match = new Match(

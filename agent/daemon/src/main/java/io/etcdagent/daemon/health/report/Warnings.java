@@ -21,6 +21,7 @@ public final class Warnings {
             DiagnosisId.PENDING_WORK,
             DiagnosisId.ROLLOUT_PAUSED,
             DiagnosisId.PREFLIGHT,
+            DiagnosisId.DATA_LOCATION,
             DiagnosisId.QUOTA_USAGE,
             DiagnosisId.DISK_FREE,
             DiagnosisId.CERTIFICATE_EXPIRY,
@@ -33,6 +34,7 @@ public final class Warnings {
             DiagnosisId.REMOVED,
             DiagnosisId.VOTERS,
             DiagnosisId.AGENT_DOWN,
+            DiagnosisId.AGENT_LOGIN,
             DiagnosisId.BACKUP_ERRORS,
             DiagnosisId.BACKUP_AGE,
             DiagnosisId.START_AT_BOOT,
@@ -60,6 +62,8 @@ public final class Warnings {
                     case BACKUP_AGE -> "A scheduled backup is overdue";
                     case V2_DATA -> "Backups omit the data of the v2 API";
                     case V2_API_OFF -> "etcd has v2 keys, but its v2 API is off";
+                    case DATA_LOCATION -> "etcd's data is in an unsuitable place";
+                    case AGENT_LOGIN -> "The agent's login lacks the root role";
                     case JSON_GATEWAY -> "etcd's JSON gateway does not work";
                     case RESTART_PENDING -> "A change awaits a restart of etcd";
                     case GUARD -> "The guard has refused a restart";

@@ -3,9 +3,12 @@ package io.etcdagent.daemon.host.files;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
+import java.util.TreeSet;
 import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -49,10 +52,7 @@ public final class Volumes {
             List<String> mountPoints = MountTable.of(file.path()).volumes();
             StringBuilder lines = new StringBuilder();
             for (Path directory : directories) {
-                String realPath = directory.toRealPath() + "/";
-                mountPoints.stream()
-                        .filter(mountPoint -> realPath.startsWith(mountPoint + "/"))
-                        .forEach(mountPoint -> lines.append(directory + "\t" + mountPoint + "\n"));
+                above(directory, mountPoints).forEach(mountPoint -> lines.append(directory + "\t" + mountPoint + "\n"));
             }
             if (!file.read().orElse("").contentEquals(lines)
                     && (findMissing(directories, mountPoints).isEmpty() || canForget.getAsBoolean())) {
@@ -61,6 +61,24 @@ public final class Volumes {
         } catch (IOException e) {
             log.debug("Cannot save the mount points of {}: {}", directories, e.toString());
         }
+    }
+
+    /** Returns the mount points above the directories, except the root. A directory that does not exist has none. */
+    public static List<String> findMountPoints(List<Path> directories) throws IOException {
+        Set<String> found = new TreeSet<>();
+        for (Path directory : directories) {
+            if (Files.exists(directory)) {
+                found.addAll(above(directory, MountTable.of(directory).volumes()));
+            }
+        }
+        return List.copyOf(found);
+    }
+
+    private static List<String> above(Path directory, List<String> mountPoints) throws IOException {
+        String realPath = directory.toRealPath() + "/";
+        return mountPoints.stream()
+                .filter(mountPoint -> realPath.startsWith(mountPoint + "/"))
+                .toList();
     }
 
     /** Returns the outermost mount point that one of the directories is known to have lost. */

@@ -116,6 +116,11 @@ public interface EtcdUnit {
         throw new UnitException("etcd is not a systemd unit");
     }
 
+    /** Returns false if the volume at this mount point would be missing after a boot. */
+    default boolean isMountedAtBoot(String mountPoint) throws UnitException {
+        return true;
+    }
+
     /** Returns whether a job for the unit is queued or running, such as a stop that waits for another unit. */
     default boolean hasJob() throws UnitException {
         return false;

@@ -183,6 +183,11 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     @Override
+    public boolean isMountedAtBoot(String mountPoint) throws UnitException {
+        return new BootCheck(systemctl).isMounted(mountPoint);
+    }
+
+    @Override
     public List<String> boundUnits() throws UnitException {
         String boundBy =
                 ServiceProperties.read(systemctl, unit, List.of("BoundBy")).get("BoundBy");

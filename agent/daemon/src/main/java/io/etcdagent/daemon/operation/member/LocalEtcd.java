@@ -12,8 +12,8 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
+import io.etcdagent.daemon.operation.preflight.Examiner;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
-import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.daemon.operation.state.JoinPlan;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
@@ -32,7 +32,7 @@ public final class LocalEtcd {
     private final Supplier<List<URI>> listenUrls;
     private final EtcdctlFactory etcdctl;
     private final Supplier<PreflightReport> preflight;
-    private final Supplier<Optional<PreflightFinding>> walCheck;
+    private final Examiner examiner;
     private final Supplier<PendingRestart> pendingRestart;
     private final Supplier<Optional<ConfiguredMember>> configuredMember;
     private final Supplier<Optional<LocalNode>> node;
@@ -47,7 +47,7 @@ public final class LocalEtcd {
             Supplier<List<URI>> listenUrls,
             EtcdctlFactory etcdctl,
             Supplier<PreflightReport> preflight,
-            Supplier<Optional<PreflightFinding>> walCheck,
+            Examiner examiner,
             Supplier<PendingRestart> pendingRestart,
             Supplier<Optional<ConfiguredMember>> configuredMember,
             Supplier<Optional<LocalNode>> node,
@@ -60,7 +60,7 @@ public final class LocalEtcd {
         this.listenUrls = listenUrls;
         this.etcdctl = etcdctl;
         this.preflight = preflight;
-        this.walCheck = walCheck;
+        this.examiner = examiner;
         this.pendingRestart = pendingRestart;
         this.configuredMember = configuredMember;
         this.node = node;
@@ -107,9 +107,9 @@ public final class LocalEtcd {
         return preflight.get();
     }
 
-    /** Checks that the running etcd could replay its WAL, which takes about a second for each few hundred megabytes. */
-    public Optional<PreflightFinding> checkWal() {
-        return walCheck.get();
+    /** Returns the checks that are too slow for the preflight. */
+    public Examiner examiner() {
+        return examiner;
     }
 
     /** Checks whether etcd has to restart to pick up a change. Calls systemd and reads etcd's settings. */

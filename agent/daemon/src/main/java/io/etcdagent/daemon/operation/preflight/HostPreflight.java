@@ -13,12 +13,12 @@ import io.etcdagent.daemon.etcd.settings.ConfigFile;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.AtomicFile;
-import io.etcdagent.daemon.host.files.PathLookup;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
@@ -49,9 +49,6 @@ import org.jspecify.annotations.Nullable;
 /** The preflight for an etcd that runs on this host. Thread-safe. */
 public final class HostPreflight implements Preflight {
 
-    /** The directory of systemd's credentials, which only the unit that loads them can see (LoadCredential=). */
-    private static final Path CREDENTIALS = Path.of("/run/credentials");
-
     /** The directories that etcd-agent.service hides from the agent (ProtectHome=, PrivateTmp=). */
     public static final List<Path> SANDBOXED_DIRECTORIES = Stream.of("/home", "/root", "/run/user", "/tmp", "/var/tmp")
             .map(Path::of)
@@ -67,13 +64,14 @@ public final class HostPreflight implements Preflight {
 
     private final NextStartReader reader;
 
-    private final List<Path> sandboxedDirectories;
+    private final Sandbox sandbox;
     private final Time time;
     private final ProcessLauncher launcher;
     private final EtcdValidator validator;
     private final CertificateCheck certificateCheck;
     private final DataCheck dataCheck;
     private final RollbackCheck rollbackCheck;
+    private final QuotaCheck quotaCheck = new QuotaCheck();
     private final StateFile<MemberSetup> lastGood;
     private @Nullable NextStart lastDefinition;
 
@@ -92,15 +90,15 @@ public final class HostPreflight implements Preflight {
             CachedWalReader walReader,
             Time time) {
         this.reader = reader;
-        this.sandboxedDirectories = sandboxedDirectories;
+        this.sandbox = new Sandbox(sandboxedDirectories);
         this.time = time;
         this.launcher = launcher;
-        this.validator = new EtcdValidator(launcher, this::isHidden);
-        this.certificateCheck = new CertificateCheck(agentCa, this::isHidden);
+        this.validator = new EtcdValidator(launcher, sandbox::hides);
+        this.certificateCheck = new CertificateCheck(agentCa, sandbox::hides);
         this.dataCheck = new DataCheck(
                 new AtomicFile(stateDirectory.resolve("wal-directory")),
                 Volumes.ofData(stateDirectory),
-                this::isHidden);
+                sandbox::hides);
         this.rollbackCheck = new RollbackCheck(stateDirectory, walReader);
         this.lastGood = MemberSetup.lastGoodFile(stateDirectory);
     }
@@ -134,6 +132,11 @@ public final class HostPreflight implements Preflight {
                 findings.addAll(checkPeerUrls(nextStart, cluster));
                 findings.addAll(checkIgnoredSettings(nextStart));
                 findings.addAll(checkOverruns(nextStart.settings()));
+                findings.addAll(DataPlaceCheck.check(nextStart.settings(), sandbox));
+                findings.addAll(quotaCheck.check(
+                        LocalMember.quota(nextStart.settings()),
+                        nextStart.runningSettings().map(LocalMember::quota),
+                        cluster));
                 findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
             }
             findings.addAll(validation);
@@ -173,7 +176,7 @@ public final class HostPreflight implements Preflight {
                                     certificateCheck.check(former.settings(), time.now()),
                                     checkCluster(cluster))
                             .flatMap(List::stream)
-                            .noneMatch(PreflightFinding::blocksRestart);
+                            .noneMatch(PreflightFinding::predictsFailure);
         } catch (IOException e) {
             return false;
         }
@@ -216,34 +219,17 @@ public final class HostPreflight implements Preflight {
         Path database = settings.databaseFile();
         return nextStart
                 .process()
-                .filter(process -> Files.isDirectory(wal) && !isHidden(database))
+                .filter(process -> Files.isDirectory(wal) && !sandbox.hides(database))
                 .flatMap(process -> new ReplacedFilesCheck(time).check(process, wal, database));
-    }
-
-    /**
-     * Returns whether the sandbox may be hiding a path or the target of a link in it. A path is not hidden if its
-     * top-level directory under the sandboxed root is visible.
-     */
-    private boolean isHidden(Path path) {
-        try {
-            return PathLookup.entries(path).stream()
-                    .map(Path::normalize)
-                    .filter(entry -> entry.startsWith(CREDENTIALS)
-                            || sandboxedDirectories.stream().anyMatch(root -> root.equals(entry.getParent())))
-                    .anyMatch(entry -> !Files.exists(entry));
-        } catch (IOException e) {
-            // A loop of links fails in the same way for etcd.
-            return false;
-        }
     }
 
     private List<PreflightFinding> checkUnit(NextStart nextStart) {
         List<PreflightFinding> findings = new ArrayList<>();
         if (nextStart.reloadNeeded()) {
             findings.add(new PreflightFinding(
-                    Kind.NOT_CHECKED,
+                    Kind.RELOAD_PENDING,
                     "The files of " + nextStart.unit()
-                            + " have changed since systemd loaded them. Only the loaded version was checked.",
+                            + " have changed since systemd loaded them. Until a reload, etcd starts as before.",
                     List.of(Step.here("To load them", PendingRestart.RELOAD_UNITS))));
         }
         List<Path> environmentFiles = nextStart.sources().environmentFiles();
@@ -252,10 +238,11 @@ public final class HostPreflight implements Preflight {
                 .path("config-file")
                 .map(SourcedValue::value);
         // With a wrapper, the config file path may refer to a container's file system.
-        boolean errorsAreCertain = environmentFiles.stream().anyMatch(file -> Files.notExists(file) && !isHidden(file))
-                || (nextStart.command().isEtcd()
-                        && Stream.concat(environmentFiles.stream(), configFile.stream())
-                                .noneMatch(this::isHidden));
+        boolean errorsAreCertain =
+                environmentFiles.stream().anyMatch(file -> Files.notExists(file) && !sandbox.hides(file))
+                        || (nextStart.command().isEtcd()
+                                && Stream.concat(environmentFiles.stream(), configFile.stream())
+                                        .noneMatch(sandbox::hides));
         Step correct = Step.here("Correct the file or the setting that refers to it", Control.SETTINGS);
         for (ConfigProblem error : nextStart.errors()) {
             findings.add(
@@ -270,7 +257,7 @@ public final class HostPreflight implements Preflight {
                             : notChecked(error.message()));
         }
         Optional<Path> hiddenFile =
-                environmentFiles.stream().filter(this::isHidden).findFirst();
+                environmentFiles.stream().filter(sandbox::hides).findFirst();
         for (ConfigProblem problem : nextStart.unreadableFiles()) {
             // A file that only the next start will write is not blocking, and needs no remedy.
             findings.add(problem.blocking() ? unreadable(problem, hiddenFile) : notChecked(problem.message()));
@@ -440,7 +427,7 @@ public final class HostPreflight implements Preflight {
 
     private List<PreflightFinding> checkWithEtcd(NextStart nextStart, ClusterView cluster, Deadline deadline) {
         Path program = nextStart.program();
-        if (isHidden(program)) {
+        if (sandbox.hides(program)) {
             return List.of(notChecked("the agent's sandbox hides " + program));
         }
         Optional<String> unusable =
@@ -477,7 +464,7 @@ public final class HostPreflight implements Preflight {
             if (nextStart.isComplete()) {
                 List<Path> files = CertificateCheck.files(nextStart.settings());
                 files.stream()
-                        .filter(this::isHidden)
+                        .filter(sandbox::hides)
                         .findFirst()
                         .ifPresent(file -> findings.add(notChecked("the agent's sandbox hides " + file)));
                 for (PreflightFinding finding : validator.validate(nextStart, files, deadline)) {

@@ -7,7 +7,8 @@ import java.nio.file.Path;
 import java.util.List;
 
 /**
- * A problem with etcd's next start.
+ * A fact about this host that a procedure may have to know, usually a problem with etcd's next start. The {@link FactTable}
+ * says which procedures it refuses.
  *
  * @param message a sentence that states the problem and its consequence
  * @param nextSteps how to fix it
@@ -35,20 +36,21 @@ public record PreflightFinding(
         return Step.joinManual(nextSteps);
     }
 
-    /** The effect of a finding on the agent, most severe first. */
+    /** What a finding says about etcd's next start, most severe first. It orders the findings, and guides the diagnosis. */
     public enum Severity {
-        /** The start would provably damage the cluster or the data. Blocks starts and restarts. */
+        /** The start would provably damage the cluster or the data. */
         UNSAFE,
-        /** etcd would provably exit at startup, without damage. Blocks restarts unless overridden. */
+        /** etcd would provably exit at startup, without damage. */
         FATAL,
-        /** The member is expected not to rejoin, or to fail its clients. Blocks restarts unless overridden. */
+        /** The member is expected not to rejoin, or to fail its clients. */
         PREDICTED,
-        /** etcd would start, but not as the operator intends. */
+        /** etcd would start, but something is not as the operator intends. */
         WARNING,
-        /** Part of the check was not possible. Blocks nothing. */
+        /** Part of the check was not possible. */
         NOTE
     }
 
+    /** The rows of the {@link FactTable}. */
     public enum Kind {
         FORCE_NEW_CLUSTER(Severity.UNSAFE),
         VERSION_SKEW(Severity.UNSAFE),
@@ -64,8 +66,10 @@ public record PreflightFinding(
         STOPPED_FOR_REBUILD(Severity.UNSAFE),
 
         SETTINGS_REJECTED(Severity.FATAL),
-        /** The running etcd could not replay its WAL. Unlike the other findings, this also blocks a plain stop. */
+        /** The running etcd could not replay its WAL. */
         WAL_UNUSABLE(Severity.FATAL),
+        /** The agent has met a damaged page. etcd reads every key when it starts or defragments, and would panic. */
+        DATABASE_DAMAGED(Severity.FATAL),
         POSSIBLE_FORCE_NEW_CLUSTER(Severity.PREDICTED),
         VALIDATION_CRASHED(Severity.PREDICTED),
         /** etcd rejects the host command. This is no proof, because it may lack a flag that the container gets. */
@@ -75,11 +79,27 @@ public record PreflightFinding(
         STRAY_MANIFEST(Severity.PREDICTED),
         PEER_URL_MISMATCH(Severity.PREDICTED),
         V2_API_OFF(Severity.PREDICTED),
+        /** The quota was lowered below the size of this member's database. */
+        QUOTA_BELOW_DATABASE(Severity.WARNING),
+        /** The quota is below the size of the database that a new member would copy. */
+        QUOTA_BELOW_CLUSTER(Severity.WARNING),
+        /** The quota is below the size of the data from which a cluster is to be rebuilt. */
+        QUOTA_BELOW_SOURCE(Severity.WARNING),
+        /** systemd has not loaded the unit's current files, so a start would not apply them. */
+        RELOAD_PENDING(Severity.WARNING),
+        VOLUME_NOT_AT_BOOT(Severity.WARNING),
+        DATA_TEMPORARY(Severity.WARNING),
+        /** The agent's sandbox hides etcd's data. */
+        DATA_HIDDEN(Severity.WARNING),
+        LOGIN_NOT_ROOT(Severity.WARNING),
+        /** The member leads, and its version of etcd lets only the root role transfer the leadership. */
+        LEADER_NOT_MOVABLE(Severity.WARNING),
         IGNORED_SETTINGS(Severity.WARNING),
-        /** The host command cannot stand in for the unit's etcd. Blocks only the operations that replace data. */
+        /** The host command cannot stand in for the unit's etcd. */
         HOST_COMMAND_UNUSABLE(Severity.WARNING),
         /** Like {@link #NOT_CHECKED}, but it lasts until an operator acts, and no data can be replaced until then. */
         SETTINGS_UNREADABLE(Severity.NOTE),
+        WAL_NOT_CHECKED(Severity.NOTE),
         NOT_CHECKED(Severity.NOTE);
 
         private final Severity severity;
@@ -119,15 +139,24 @@ public record PreflightFinding(
         return kind.severity;
     }
 
-    public boolean blocksStart() {
-        return severity() == Severity.UNSAFE;
+    public FactTable.Effect effectOn(Procedure procedure) {
+        return FactTable.effectOf(kind, procedure);
     }
 
-    boolean isProven() {
-        return blocksStart() || severity() == Severity.FATAL;
+    public boolean blocksStart() {
+        return effectOn(Procedure.START).refuses();
     }
 
     public boolean blocksRestart() {
+        return effectOn(Procedure.RESTART).refuses();
+    }
+
+    boolean isProven() {
+        return severity() == Severity.UNSAFE || severity() == Severity.FATAL;
+    }
+
+    /** Returns whether the next start is expected to fail or to do harm. A restart is also refused for other reasons. */
+    public boolean predictsFailure() {
         return isProven() || severity() == Severity.PREDICTED;
     }
 }

@@ -146,7 +146,8 @@ public final class PreflightMonitor implements AutoCloseable {
         setup.update();
         requests.forEach(Time.Signal::raise);
         return switch (view.state()) {
-            case OK, UNKNOWN -> CHECK_INTERVAL;
+            case OK, UNKNOWN ->
+                FactWarnings.of(latestReport, spelling).isEmpty() ? CHECK_INTERVAL : WARNING_CHECK_INTERVAL;
             case CRITICAL -> CRITICAL_CHECK_INTERVAL;
             case WARNING -> WARNING_CHECK_INTERVAL;
         };
@@ -175,6 +176,12 @@ public final class PreflightMonitor implements AutoCloseable {
             refresh(time.signal());
         }
         return finding;
+    }
+
+    /** Adds a finding that the next check will make too, so that a refusal and the plan know of it at once. */
+    public void add(PreflightFinding finding) {
+        latestReport = latestReport.with(Optional.of(finding));
+        refresh(time.signal());
     }
 
     /**
@@ -219,11 +226,16 @@ public final class PreflightMonitor implements AutoCloseable {
         if (id == null) {
             return Stream.empty();
         }
+        Stream<Finding> damaged = latestReport.has(PreflightFinding.Kind.DATABASE_DAMAGED)
+                        && view.status(id).isPresent()
+                ? Stream.of(Finding.of(Symptom.DATABASE_DAMAGED, id))
+                : Stream.empty();
         Stream<Finding> critical = Stream.concat(
                 Stream.ofNullable(preflightCheck)
                         .filter(check -> check.state() == CheckState.CRITICAL)
                         .map(check -> Finding.of(Symptom.FILES_REPLACED, id)),
-                wal.findKnown(view).map(damage -> Finding.of(Symptom.WAL_UNUSABLE, id)).stream());
+                Stream.concat(
+                        wal.findKnown(view).map(damage -> Finding.of(Symptom.WAL_UNUSABLE, id)).stream(), damaged));
         boolean rolledBack = latestReport.has(PreflightFinding.Kind.MEMBER_ROLLED_BACK)
                 && view.quorum() != Quorum.SERVING
                 && view.status(id).isEmpty();
@@ -231,9 +243,10 @@ public final class PreflightMonitor implements AutoCloseable {
         return rolledBack ? Stream.concat(Stream.of(down), critical) : critical;
     }
 
-    /** Returns the warnings of the {@link SetupChecks}. */
+    /** Returns the warnings of the {@link SetupChecks} and the {@link FactWarnings}. */
     public List<CheckView> setupWarnings() {
-        return setup.warnings();
+        return Stream.concat(setup.warnings().stream(), FactWarnings.of(latestReport, spelling).stream())
+                .toList();
     }
 
     public PreflightReport latestReport() {
@@ -245,8 +258,11 @@ public final class PreflightMonitor implements AutoCloseable {
         return Optional.ofNullable(latestPendingRestart);
     }
 
-    static CheckView toView(PreflightReport report, ClusterView cluster, Spelling spelling) {
-        List<PreflightFinding> blockers = report.restartBlockers();
+    static CheckView toView(PreflightReport findings, ClusterView cluster, Spelling spelling) {
+        PreflightReport report = findings.concerning(Procedure.START);
+        // A pending reload has its own warning.
+        List<PreflightFinding> blockers =
+                report.excluding(Set.of(PreflightFinding.Kind.RELOAD_PENDING)).restartBlockers();
         // A member that serves from deleted files appears healthy, but its acknowledged writes are not durable.
         boolean servesWithoutData =
                 cluster.localStatus().isPresent() && report.findMissingData().isPresent();

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.preflight;
 
 import io.etcdagent.daemon.cluster.assessment.PeerSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.operation.preflight.FactTable.Effect;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Step;
@@ -38,14 +39,42 @@ public record PreflightReport(
         this(findings, Optional.empty(), Optional.empty());
     }
 
-    /** Returns the findings that prove that the next start is harmful or that etcd will exit at startup. */
-    public List<PreflightFinding> provenBlockers() {
-        return findings.stream().filter(PreflightFinding::isProven).toList();
+    /** Returns the findings that refuse a procedure. */
+    public List<PreflightFinding> blockers(Procedure procedure) {
+        return findings.stream()
+                .filter(finding -> finding.effectOn(procedure).refuses())
+                .toList();
     }
 
-    /** Returns the findings that block a restart. */
+    /** Returns the findings that refuse a plain restart. */
     public List<PreflightFinding> restartBlockers() {
-        return findings.stream().filter(PreflightFinding::blocksRestart).toList();
+        return blockers(Procedure.RESTART);
+    }
+
+    /** Returns whether a finding refuses the procedure, and cannot be overridden. */
+    public boolean forbids(Procedure procedure) {
+        return findings.stream().anyMatch(finding -> finding.effectOn(procedure) == Effect.HARD);
+    }
+
+    /** Returns the findings by which the next start is expected to fail or to do harm. */
+    public List<PreflightFinding> predictedFailures() {
+        return findings.stream().filter(PreflightFinding::predictsFailure).toList();
+    }
+
+    /** Returns a copy without the findings that mean nothing for a procedure. */
+    public PreflightReport concerning(Procedure procedure) {
+        return new PreflightReport(
+                findings.stream()
+                        .filter(finding -> finding.effectOn(procedure) != Effect.NONE)
+                        .toList(),
+                peerSettings,
+                pod);
+    }
+
+    public List<PreflightFinding> findAll(Set<Kind> kinds) {
+        return findings.stream()
+                .filter(finding -> kinds.contains(finding.kind()))
+                .toList();
     }
 
     /** Returns the messages of the given blockers or, if there are none, of all findings. */
@@ -68,8 +97,12 @@ public record PreflightReport(
 
     /** Returns a copy that also has the finding, if there is one. */
     public PreflightReport with(Optional<PreflightFinding> finding) {
+        return with(finding.stream().toList());
+    }
+
+    public PreflightReport with(List<PreflightFinding> others) {
         return new PreflightReport(
-                Stream.concat(findings.stream(), finding.stream()).toList(), peerSettings, pod);
+                Stream.concat(findings.stream(), others.stream()).toList(), peerSettings, pod);
     }
 
     /** Returns a copy without findings of the given kinds. */
@@ -86,6 +119,8 @@ public record PreflightReport(
     public boolean isPartial() {
         return pod.isPresent()
                 || has(Kind.NOT_CHECKED)
+                || has(Kind.WAL_NOT_CHECKED)
+                || has(Kind.RELOAD_PENDING)
                 || has(Kind.SETTINGS_UNREADABLE)
                 || has(Kind.HOST_COMMAND_UNUSABLE);
     }

@@ -40,16 +40,14 @@ public final class StartSafety {
      * @param examination empty if the data was not examined
      */
     public static StartVerdict judge(PreflightReport preflight, Optional<Examination> examination) {
-        List<PreflightFinding> hazards = preflight.findings().stream()
-                .filter(PreflightFinding::blocksStart)
-                .toList();
+        List<PreflightFinding> hazards = preflight.blockers(Procedure.START);
         if (hazards.isEmpty() && examination.isPresent()) {
             hazards = findHazards(examination.get());
         }
         return new StartVerdict(
                 hazards.isEmpty(),
                 preflight.isPartial(),
-                preflight.summary(hazards),
+                preflight.concerning(Procedure.START).summary(hazards),
                 PreflightReport.steps(hazards).stream().distinct().toList());
     }
 

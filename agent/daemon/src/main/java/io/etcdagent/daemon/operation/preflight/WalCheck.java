@@ -123,7 +123,7 @@ public final class WalCheck {
             previous = problem.get();
         }
         return Optional.of(new PreflightFinding(
-                Kind.NOT_CHECKED,
+                Kind.WAL_NOT_CHECKED,
                 "etcd's WAL was not checked, because it is too large or changes too fast.",
                 List.of()));
     }

@@ -1,6 +1,6 @@
 /**
  * Checks whether etcd's next start would succeed and whether it would harm the cluster; {@link HostPreflight} lists the
- * checks. Also tracks what has changed since etcd started.
+ * checks. {@link FactTable} says which procedures each finding refuses. Also tracks what has changed since etcd started.
  */
 @NullMarked
 package io.etcdagent.daemon.operation.preflight;

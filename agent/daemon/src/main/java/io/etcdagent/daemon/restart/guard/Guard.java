@@ -28,7 +28,9 @@ import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.member.LeadershipTransfer;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
+import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.daemon.restart.guard.GuardPolicy.Action;
 import io.etcdagent.daemon.restart.guard.GuardPolicy.LockStatus;
 import io.etcdagent.daemon.restart.guard.GuardPolicy.Ruling;
@@ -231,10 +233,11 @@ public final class Guard {
         } catch (HealthMonitor.HealthCheckException e) {
             return new Ruling(Action.WAIT, String.valueOf(e.getMessage()));
         }
+        List<PreflightFinding> blockers = preflight.blockers(Procedure.GUARD);
         return policy.findExemption()
-                .orElseGet(() -> preflight.provenBlockers().isEmpty()
+                .orElseGet(() -> blockers.isEmpty()
                         ? policy.decide(request, readLock(policy, lockFailure), time.now())
-                        : new Ruling(Action.CANCEL, "preflight: " + preflight.summary(preflight.provenBlockers())));
+                        : new Ruling(Action.CANCEL, "preflight: " + preflight.summary(blockers)));
     }
 
     /** Creates the policy for an observation. Downtimes end at its start, so a slow one does not pass for an outage. */

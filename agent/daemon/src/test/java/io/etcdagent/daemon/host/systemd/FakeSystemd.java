@@ -75,6 +75,11 @@ record FakeSystemd(Path directory) {
         write("unit-" + name, properties);
     }
 
+    /** Sets the value of any property of the manager, whose query ends in an option instead of a name. */
+    void setManagerProperty(String value) throws IOException {
+        Files.writeString(directory.resolve("unit---value"), value + "\n");
+    }
+
     /** Sets the properties that the unit has after the given systemctl command. */
     void setPropertiesAfter(String verb, Map<String, String> properties) throws IOException {
         write("after-" + verb, properties);

@@ -385,4 +385,39 @@ class SystemdUnitTest {
                 Optional.ofNullable(remedy),
                 unit().findBootObstacle().map(obstacle -> obstacle.next().get(0).command()));
     }
+
+    @ParameterizedTest
+    @CsvSource({
+        // By hand; by ZFS or cloud-init during the boot; by systemd-mount.
+        "'', '', '', 900, false",
+        "'', '', '', 50, true",
+        "/run/unit, transient, '', 900, false",
+        // From /etc/fstab; with noauto; with x-systemd.automount; with noauto, but required by etcd.
+        "/run/unit, generated, local-fs.target, 900, true",
+        "/run/unit, generated, '', 900, false",
+        "/run/unit, generated, srv.automount, 900, true",
+        "/run/unit, generated, etcd.service, 900, true",
+        "/etc/unit, enabled, '', 900, true",
+        "/etc/unit, disabled, '', 50, false"
+    })
+    void isMountedAtBoot_followsWhatMountsTheVolume(
+            String file, String state, String starter, String mountedAt, boolean expected) throws Exception {
+        systemd.setProperties(Map.of("UnitFileState", "enabled"));
+        systemd.setManagerProperty("100");
+        systemd.setProperties(
+                "srv-etcd\\x2ddata.mount",
+                Map.of(
+                        "FragmentPath", file,
+                        "UnitFileState", state,
+                        "RequiredBy", starter,
+                        "ActiveEnterTimestampMonotonic", mountedAt));
+
+        assertEquals(expected, unit().isMountedAtBoot("/srv/etcd-data"));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"/var/lib/etcd, var-lib-etcd", "/.a/b.c_d:e, \\x2ea-b.c_d:e", "/a b/\u00e9, a\\x20b-\\xc3\\xa9"})
+    void escapePath_matchesSystemd(String path, String name) {
+        assertEquals(name, BootCheck.escapePath(path));
+    }
 }

@@ -95,7 +95,7 @@ public final class TestEngine {
                 List::of,
                 urls -> EtcdctlCommand.of(urls, Optional.empty()),
                 () -> unit instanceof FakeUnit fakeUnit ? fakeUnit.preflight() : PreflightReport.PASSED,
-                Optional::empty,
+                procedure -> List.of(),
                 () -> PendingRestart.NONE,
                 () -> Optional.ofNullable(configuredMember),
                 () -> Optional.of(EngineFixture.NODE),

@@ -6,11 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
+import io.etcdagent.daemon.operation.preflight.Procedure;
 import io.etcdagent.daemon.operation.preflight.StartSafety;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.json.Messages;
 import java.util.List;
 import java.util.Optional;
@@ -31,7 +31,7 @@ final class PreflightGateTest {
         PreflightReport report = new PreflightReport(List.of(new PreflightFinding(kind, "Problem.", "Remedy")));
 
         for (GateView gate : List.of(
-                PreflightGate.checkRestart(report, Set.of(), ClusterFixture.SPELLING),
+                PreflightGate.check(report, Procedure.RESTART, Set.of(), ClusterFixture.SPELLING),
                 PreflightGate.checkStart(StartSafety.judge(report, Optional.empty()), ClusterFixture.SPELLING))) {
             assertTrue(gate.passed());
             assertEquals(skipped, gate.wasSkipped());
@@ -56,11 +56,11 @@ final class PreflightGateTest {
 
         assertEquals(
                 passes,
-                PreflightGate.checkRestart(report, Set.of(), ClusterFixture.SPELLING)
+                PreflightGate.check(report, Procedure.RESTART, Set.of(), ClusterFixture.SPELLING)
                         .passed());
         assertEquals(
                 restarts,
-                PreflightGate.checkRestart(report, overrides, ClusterFixture.SPELLING)
+                PreflightGate.check(report, Procedure.RESTART, overrides, ClusterFixture.SPELLING)
                         .passed());
         assertEquals(
                 restarts,
@@ -68,7 +68,7 @@ final class PreflightGateTest {
                         .passed());
         assertEquals(
                 recovers,
-                PreflightGate.checkReplacement(report, OperationKind.RECOVER, overrides, ClusterFixture.SPELLING)
+                PreflightGate.check(report, Procedure.RECOVER, overrides, ClusterFixture.SPELLING)
                         .passed());
     }
 }

@@ -36,7 +36,6 @@ import io.etcdagent.daemon.testing.TrustingLauncher;
 import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
@@ -456,7 +455,7 @@ final class HostPreflightIT {
                 List.of(expected != Effect.NONE, expected.compareTo(Effect.PROVEN) >= 0, expected == Effect.UNSAFE),
                 Stream.of(
                                 report.restartBlockers(),
-                                report.provenBlockers(),
+                                report.blockers(Procedure.GUARD),
                                 report.findings().stream()
                                         .filter(PreflightFinding::blocksStart)
                                         .toList())
@@ -479,10 +478,10 @@ final class HostPreflightIT {
     }
 
     @Test
-    void check_unitNotReloaded_isNoteUnlessItForcesNewCluster() throws IOException {
+    void check_unitNotReloaded_isFoundUnlessAllUnitsAreFlagged() throws IOException {
         Path unit = Files.writeString(directory.resolve("unit"), "; --force-new-cluster\nExecStart=etcd");
         unitProperties = "NeedDaemonReload=yes\nFragmentPath=" + unit;
-        assertFindings(NOT_CHECKED);
+        assertFindings(Kind.RELOAD_PENDING);
 
         Files.writeString(unit, "ExecStart=etcd \\\n  --force-new-cluster");
         assertEffect(Effect.PREDICTED);
@@ -524,7 +523,7 @@ final class HostPreflightIT {
                 clusterView(new MemberList(view.members().orElseThrow().clusterId(), List.of(local)), local.id()));
 
         assertEquals(passes, report.restartBlockers().isEmpty(), report::toString);
-        assertEquals(List.of(), report.provenBlockers());
+        assertEquals(List.of(), report.blockers(Procedure.GUARD));
     }
 
     /** In the scripts, {@code ~} is a line break and {@code FLAG} is the flag. */
@@ -755,11 +754,11 @@ final class HostPreflightIT {
 
         assertFindings(Kind.HOST_COMMAND_UNUSABLE);
         assertMessageContains(stub.startsWith("echo") ? "but the cluster runs" : copy.toString());
-        assertTrue(PreflightGate.checkRestart(check(view), Set.of(), ClusterFixture.SPELLING)
+        assertTrue(PreflightGate.check(check(view), Procedure.RESTART, Set.of(), ClusterFixture.SPELLING)
                 .passed());
-        assertFalse(PreflightGate.checkReplacement(
-                        check(view), OperationKind.RECOVER, Set.of(GateId.PREFLIGHT), ClusterFixture.SPELLING)
-                .passed());
+        assertFalse(
+                PreflightGate.check(check(view), Procedure.RECOVER, Set.of(GateId.PREFLIGHT), ClusterFixture.SPELLING)
+                        .passed());
     }
 
     @ParameterizedTest
@@ -935,7 +934,7 @@ final class HostPreflightIT {
         sandboxedDirectories = List.of(Path.of("/hidden"), directory);
         variables.put("ETCD_DATA_DIR", "/hidden/etcd");
         variables.put("ETCD_PEER_CERT_FILE", "/hidden/peer.pem");
-        assertFindings(NOT_CHECKED);
+        assertFindings(Kind.DATA_HIDDEN, NOT_CHECKED);
 
         variables.put(
                 "ETCD_DATA_DIR",
@@ -950,9 +949,9 @@ final class HostPreflightIT {
         Path loop = directory.resolve("loop");
         variables.put("ETCD_DATA_DIR", Files.createSymbolicLink(loop, loop).toString());
 
-        assertFalse(PreflightGate.checkRestart(check(view), Set.of(), ClusterFixture.SPELLING)
+        assertFalse(PreflightGate.check(check(view), Procedure.RESTART, Set.of(), ClusterFixture.SPELLING)
                 .passed());
-        assertTrue(PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of(), ClusterFixture.SPELLING)
+        assertTrue(PreflightGate.check(check(view), Procedure.RECOVER, Set.of(), ClusterFixture.SPELLING)
                 .passed());
     }
 
@@ -971,9 +970,8 @@ final class HostPreflightIT {
     void check_forceNewCluster_blocksRecovery() throws IOException {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
 
-        assertFalse(
-                PreflightGate.checkReplacement(check(view), OperationKind.RECOVER, Set.of(), ClusterFixture.SPELLING)
-                        .passed());
+        assertFalse(PreflightGate.check(check(view), Procedure.RECOVER, Set.of(), ClusterFixture.SPELLING)
+                .passed());
     }
 
     @Test

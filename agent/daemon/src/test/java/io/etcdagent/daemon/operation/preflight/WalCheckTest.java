@@ -98,7 +98,7 @@ class WalCheckTest {
         Optional<PreflightFinding> finding =
                 newCheck(() -> nanos.addAndGet(10_000_000_000L)).check(CLUSTER);
 
-        assertEquals(Optional.of(Kind.NOT_CHECKED), finding.map(PreflightFinding::kind));
+        assertEquals(Optional.of(Kind.WAL_NOT_CHECKED), finding.map(PreflightFinding::kind));
     }
 
     @Test
