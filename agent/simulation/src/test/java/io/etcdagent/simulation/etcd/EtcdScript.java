@@ -382,8 +382,7 @@ enum EtcdScript {
         DEFRAGMENT,
         HASH,
         COMPACT,
-        SNAPSHOT,
-        USERS;
+        SNAPSHOT;
 
         /** Returns the calls that do not fail with the given kind of error. */
         static Set<Call> findAllWithout(Kind kind, EtcdConnection etcd, MemberId id) throws IOException {
@@ -428,7 +427,6 @@ enum EtcdScript {
                 case HASH -> etcd.hashKv(0, TIMEOUT);
                 case COMPACT -> etcd.compact(1, TIMEOUT);
                 case SNAPSHOT -> etcd.snapshot((bytes, remaining) -> {}, TIMEOUT, TIMEOUT);
-                case USERS -> etcd.users(TIMEOUT);
             }
         }
     }

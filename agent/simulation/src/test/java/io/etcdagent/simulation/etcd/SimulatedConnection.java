@@ -453,13 +453,6 @@ public final class SimulatedConnection implements EtcdConnection {
         receiver.accept(ByteBuffer.wrap(Digests.of("SHA-256", database)), 0);
     }
 
-    /** Returns no users. Operations make this call only to check their permissions. */
-    @Override
-    public List<String> users(Duration timeout) throws EtcdException {
-        run("list users", Scope.USER_ON_VOTERS, timeout, EtcdServer::awaitQuorum);
-        return List.of();
-    }
-
     // Only the commands that inspect data use the following calls.
 
     private static UnsupportedOperationException notSimulated() {

@@ -146,9 +146,6 @@ public interface EtcdConnection {
      */
     LeaseInfo lease(LeaseId lease, Duration timeout) throws EtcdException;
 
-    /** Lists the names of the users, using a linearizable read. Requires the root role if authentication is enabled. */
-    List<String> users(Duration timeout) throws EtcdException;
-
     Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException;
 
     /** Grants a lease. The TTL is rounded up to whole seconds, and etcd may increase it. */

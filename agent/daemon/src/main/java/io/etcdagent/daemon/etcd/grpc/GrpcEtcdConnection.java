@@ -7,8 +7,6 @@ import com.google.protobuf.UnknownFieldSet;
 import com.google.protobuf.WireFormat;
 import io.etcd.jetcd.api.AlarmRequest;
 import io.etcd.jetcd.api.AlarmRequest.AlarmAction;
-import io.etcd.jetcd.api.AuthGrpc;
-import io.etcd.jetcd.api.AuthUserListRequest;
 import io.etcd.jetcd.api.ClusterGrpc;
 import io.etcd.jetcd.api.CompactionRequest;
 import io.etcd.jetcd.api.DefragmentRequest;
@@ -454,12 +452,5 @@ final class GrpcEtcdConnection implements EtcdConnection {
                 Duration.ofSeconds(response.getTTL()),
                 response.getKeysList(),
                 withKeys);
-    }
-
-    @Override
-    public List<String> users(Duration timeout) throws EtcdException {
-        AuthUserListRequest request = AuthUserListRequest.getDefaultInstance();
-        return rpc.call(AuthGrpc.getUserListMethod(), request, "user list request", timeout)
-                .getUsersList();
     }
 }
