@@ -52,7 +52,7 @@ public sealed class StopOperation extends Operation permits RebootStopOperation,
     private void warnOfNextStart() {
         for (PreflightFinding finding : localEtcd
                 .runPreflight()
-                .excluding(Set.of(PreflightFinding.Kind.WAL_UNUSABLE))
+                .excluding(Set.of(PreflightFinding.Kind.WAL_UNUSABLE, PreflightFinding.Kind.DATABASE_DAMAGED))
                 .restartBlockers()) {
             run.reportProgress("warning: " + finding.message()
                     + (finding.remedy().isEmpty() ? "" : " Before you start etcd again: " + finding.remedy()));
