@@ -38,7 +38,10 @@ public record RestartTask(OperationRequest options, List<String> command, boolea
 
     /** Returns the dry run that checks the whole task. Whether a reboot is required is known only after the command. */
     public OperationRequest dryRun() {
-        return request(reboot ? OperationKind.STOP_FOR_REBOOT : (isUpgrade() ? stopKind() : OperationKind.RESTART))
+        return request(
+                        reboot
+                                ? OperationKind.STOP_FOR_REBOOT
+                                : (command.isEmpty() ? OperationKind.RESTART : stopKind()))
                 .withIfRequired(options.ifRequired() && command.isEmpty())
                 .withRequestId(null)
                 .withDryRun(true);
