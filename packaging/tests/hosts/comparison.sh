@@ -100,8 +100,9 @@ scenario_comparison_passes_intended_changes() {
     assert restarts_with ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:12381 || return 1
     assert restarts_with ETCD_NAME=renamed || return 1
     assert restarts_with ETCD_QUOTA_BACKEND_BYTES=8589934592 || return 1
-    assert create_second_ca host2 || return 1
-    assert restarts_with ETCD_TRUSTED_CA_FILE=/etc/ssl/etcd/ssl/both.pem ETCD_PEER_TRUSTED_CA_FILE=/etc/ssl/etcd/ssl/both.pem || return 1
+    assert trust_second_ca host2 || return 1
+    assert exits_with 0 ctl host2 restart --settle 0 --if-required || return 1
+    assert output_contains 'was restarted' || return 1
 
     assert exits_with 0 ctl host2 restart --settle 0 -- sh -c 'mv "$1" "$1.moved" && echo "ETCD_DATA_DIR=$1.moved" >>/etc/default/etcd' sh "$directory" || return 1
     assert exits_with 0 ctl host2 stop || return 1
@@ -188,12 +189,10 @@ restarts_with() {
     await_idle_cluster
 }
 
-# create_second_ca HOST: writes both.pem, as in the first step of replacing a CA.
-create_second_ca() {
-    local directory
-    directory=$(host_root "$1")/etc/ssl/etcd/ssl
-    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=second-ca -keyout /dev/null 2>/dev/null |
-        cat - "$directory/ca.pem" >"$directory/both.pem"
+# trust_second_ca HOST: the first step of replacing a CA. The suite "runbook" runs all of them.
+trust_second_ca() {
+    openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=second-ca -keyout /dev/null 2>/dev/null \
+        >>"$(host_root "$1")/etc/ssl/etcd/ssl/ca.pem"
 }
 
 # timeout_ctl HOST ARGUMENT…: a rollout that cannot store its end must not keep its client waiting.

@@ -44,6 +44,7 @@ public final class DependentServices {
     private final Duration startTimeout;
     private final Time time;
     private List<String> expected;
+private List<String> saved;
 
     /** The services as this process has last seen them. */
     private List<Dependent> previous = List.of();
@@ -59,10 +60,11 @@ public final class DependentServices {
         this.startTimeout = startTimeout;
         this.time = time;
         // The names end up in a command for root, so they are validated.
-        this.expected = file.read(saved -> saved.names().stream()
+        this.expected = file.read(content -> content.names().stream()
                         .map(name -> new UnitName(name).value())
                         .toList())
                 .orElse(List.of());
+this.saved = expected;
     }
 
     /** Notes which services run before an operation. Those of an earlier operation of the maintenance stay expected. */
@@ -103,7 +105,8 @@ public final class DependentServices {
         }
         // A service may be waiting for an etcd that is not ready.
         List<String> stopped = done && etcd.isActive() ? awaitServices(events) : findMissing(unit.dependents());
-        forget();
+        // The file stays until forget(), so that a crash before the result is saved leads to another check.
+        expected = List.of();
         return stopped;
     }
 
@@ -133,8 +136,9 @@ public final class DependentServices {
     }
 
     private void expect(List<String> names) {
-        if (!names.equals(expected)) {
-            expected = names;
+        expected = names;
+        if (!names.equals(saved)) {
+            saved = names;
             file.write(new SavedServices(names), "A service that stops with etcd may go unreported.");
         }
     }

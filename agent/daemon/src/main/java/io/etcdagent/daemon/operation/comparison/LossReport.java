@@ -49,7 +49,7 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
 
     /** The way back is also a sentence, because a rollout stores no steps. */
     private Notice withWayBack(Notice notice) {
-        NextStep restart = spelling.here("Then", Operate.RESTART);
+        NextStep restart = spelling.here("Once that is undone", Operate.RESTART);
         return switch (losses.get(0).kind()) {
             case WRITES, ALARM, CLIENT_URL, API, SETTINGS_CHANGED, NEXT_START -> withUndo(notice, restart);
             case MINOR_VERSION -> withFormerVersion(notice, restart);
@@ -70,7 +70,7 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         String undo = "To go back, undo " + (changes == 1 ? "that change" : "those changes");
         // A restart needs the lock, which cannot be had during an alarm.
         return losses.stream().anyMatch(loss -> loss.kind() == Loss.Kind.ALARM)
-                ? notice.withDetail(undo + ".").withNext(NextStep.findCause().withPurpose("Then, to see what remains"))
+                ? notice.withDetail(undo + ".").withNext(NextStep.findCause().withPurpose("Once that is undone, to see what remains"))
                 : notice.withDetail(undo + " and restart " + comparison.name() + " again.")
                         .withNext(restart);
     }

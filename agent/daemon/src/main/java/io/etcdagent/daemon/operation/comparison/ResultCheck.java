@@ -53,6 +53,7 @@ public final class ResultCheck {
     private final StateFile<Saved> file;
     private final Time time;
     private @Nullable Before before;
+private @Nullable Before saved;
 
     /** Loads the saved measurement. */
     public ResultCheck(Meter meter, DependentServices services, Spelling spelling, Path path, Time time) {
@@ -62,6 +63,7 @@ public final class ResultCheck {
         this.file = new StateFile<>(path, StoredFormat.BEFORE, Saved.class);
         this.time = time;
         this.before = file.read(Function.identity()).map(Saved::before).orElse(null);
+this.saved = before;
     }
 
     public static ResultCheck create(HostContext host, OperationServices operations) {
@@ -91,11 +93,8 @@ public final class ResultCheck {
                     .contains(GateId.PREFLIGHT);
             // A host that changes its cluster owes nothing to the clients of the former one.
             boolean sameService = request.kind() != OperationKind.JOIN && request.kind() != OperationKind.LEAVE;
-            save(new Before(
-                    aim,
-                    request.targetVersion(),
-                    overridden,
-                    sameService ? meter.measureBefore(aim) : Measurement.UNKNOWN));
+            before = new Before(aim, request.targetVersion(), overridden, sameService ? meter.measureBefore(aim) : Measurement.UNKNOWN);
+            save();
         }
     }
 
@@ -107,7 +106,8 @@ public final class ResultCheck {
     /** Drops what was recorded, because no maintenance is under way. */
     public void forget() {
         services.forget();
-        save(null);
+        before = null;
+        save();
     }
 
     /**
@@ -135,7 +135,8 @@ public final class ResultCheck {
                 : new Goal(Aim.NONE, null, null, false);
         Comparison comparison = compare(goal, first.measurement(), stoppedServices, events);
         if (goal.aim() != Aim.NONE) {
-            save(null);
+            // The file stays until forget(), so that a crash before the result is saved leads to another comparison.
+            before = null;
         }
         List<Loss> losses = comparison.losses();
         if (losses.isEmpty()) {
@@ -187,10 +188,9 @@ public final class ResultCheck {
         }
     }
 
-    private void save(@Nullable Before latest) {
-        if (!Objects.equals(before, latest)) {
-            before = latest;
-            file.write(new Saved(latest), "If the agent restarts during this maintenance, a loss may go unreported.");
+    private void save() {
+        if (!Objects.equals(before, saved) && file.write(new Saved(before), "If the agent restarts during a maintenance, a loss may go unreported.")) {
+            saved = before;
         }
     }
 }

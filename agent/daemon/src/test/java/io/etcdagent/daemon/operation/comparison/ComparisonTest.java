@@ -303,7 +303,7 @@ class ComparisonTest {
         assertEquals(
                 "m1 no longer serves the JSON gateway, which Patroni needs: the error."
                         + " enable-grpc-gateway is false, and was not set."
-                        + " To go back, undo that change and restart m1 again. Then: etcd-agentctl restart",
+                        + " To go back, undo that change and restart m1 again. Once that is undone: etcd-agentctl restart",
                 report());
     }
 
@@ -314,7 +314,7 @@ class ComparisonTest {
         assertEquals(
                 "m1 has raised the alarm NOSPACE, so the whole cluster refuses writes."
                         + " quota-backend-bytes is 8, and was not set."
-                        + " To go back, undo that change. Then, to see what remains: etcd-agentctl health",
+                        + " To go back, undo that change. Once that is undone, to see what remains: etcd-agentctl health",
                 report());
     }
 }

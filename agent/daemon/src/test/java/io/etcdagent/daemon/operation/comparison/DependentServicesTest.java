@@ -99,13 +99,19 @@ class DependentServicesTest {
         load().recordBefore(OperationRequest.of(OperationKind.START));
         etcd = ActiveState.ACTIVE;
 
-        OperationResult result = load().verify(DONE, true, Optional.empty(), events);
+        ResultCheck check = load();
+        OperationResult result = check.verify(DONE, true, Optional.empty(), events);
 
         assertEquals(OperationState.FAILED, result.state());
         assertEquals(
                 "a.service ran on m1 before, but no longer does. Done. To start it: systemctl start a.service",
                 result.message());
         assertEquals(List.of("a.service"), events.view().stoppedServices());
+        assertEquals(DONE, check.verify(DONE, true, Optional.empty(), events));
+
+        // An agent that has crashed before it saved the result finds the same again.
+        assertEquals(result, load().verify(DONE, true, Optional.empty(), events));
+        check.forget();
         assertEquals(DONE, load().verify(DONE, true, Optional.empty(), events));
     }
 
