@@ -44,7 +44,7 @@ public final class DependentServices {
     private final Duration startTimeout;
     private final Time time;
     private List<String> expected;
-private List<String> saved;
+    private List<String> saved;
 
     /** The services as this process has last seen them. */
     private List<Dependent> previous = List.of();
@@ -64,7 +64,7 @@ private List<String> saved;
                         .map(name -> new UnitName(name).value())
                         .toList())
                 .orElse(List.of());
-this.saved = expected;
+        this.saved = expected;
     }
 
     /** Notes which services run before an operation. Those of an earlier operation of the maintenance stay expected. */

@@ -70,7 +70,8 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         String undo = "To go back, undo " + (changes == 1 ? "that change" : "those changes");
         // A restart needs the lock, which cannot be had during an alarm.
         return losses.stream().anyMatch(loss -> loss.kind() == Loss.Kind.ALARM)
-                ? notice.withDetail(undo + ".").withNext(NextStep.findCause().withPurpose("Once that is undone, to see what remains"))
+                ? notice.withDetail(undo + ".")
+                        .withNext(NextStep.findCause().withPurpose("Once that is undone, to see what remains"))
                 : notice.withDetail(undo + " and restart " + comparison.name() + " again.")
                         .withNext(restart);
     }

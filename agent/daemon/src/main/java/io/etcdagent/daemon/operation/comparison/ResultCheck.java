@@ -53,7 +53,7 @@ public final class ResultCheck {
     private final StateFile<Saved> file;
     private final Time time;
     private @Nullable Before before;
-private @Nullable Before saved;
+    private @Nullable Before saved;
 
     /** Loads the saved measurement. */
     public ResultCheck(Meter meter, DependentServices services, Spelling spelling, Path path, Time time) {
@@ -63,7 +63,7 @@ private @Nullable Before saved;
         this.file = new StateFile<>(path, StoredFormat.BEFORE, Saved.class);
         this.time = time;
         this.before = file.read(Function.identity()).map(Saved::before).orElse(null);
-this.saved = before;
+        this.saved = before;
     }
 
     public static ResultCheck create(HostContext host, OperationServices operations) {
@@ -93,7 +93,11 @@ this.saved = before;
                     .contains(GateId.PREFLIGHT);
             // A host that changes its cluster owes nothing to the clients of the former one.
             boolean sameService = request.kind() != OperationKind.JOIN && request.kind() != OperationKind.LEAVE;
-            before = new Before(aim, request.targetVersion(), overridden, sameService ? meter.measureBefore(aim) : Measurement.UNKNOWN);
+            before = new Before(
+                    aim,
+                    request.targetVersion(),
+                    overridden,
+                    sameService ? meter.measureBefore(aim) : Measurement.UNKNOWN);
             save();
         }
     }
@@ -189,7 +193,9 @@ this.saved = before;
     }
 
     private void save() {
-        if (!Objects.equals(before, saved) && file.write(new Saved(before), "If the agent restarts during a maintenance, a loss may go unreported.")) {
+        if (!Objects.equals(before, saved)
+                && file.write(
+                        new Saved(before), "If the agent restarts during a maintenance, a loss may go unreported.")) {
             saved = before;
         }
     }

@@ -15,6 +15,8 @@ import java.util.stream.Stream;
  *
  * <ul>
  *   <li>A start is refused only on proof of harm, and another program's restart only on proof of harm or of failure.
+ *   <li>No gate has seen what was changed before a requested start, so that is also refused if it would stop the writes
+ *       of the other members.
  *   <li>A plain stop may be the repair, so it is refused only if the member would not come back from it.
  *   <li>{@code recover}, {@code join} and {@code rebuild} give up the old data, so its faults do not count. They have
  *       their own gates for the peer URL, and a rebuilt cluster has no other members whose version it must fit.
@@ -53,42 +55,42 @@ public final class FactTable {
     }
 
     static final String TABLE = """
-            fact                        restart  command  reboot  stop  start  defragment  recover  join  rebuild  remove  backup  guard  clear-alarm
-            FORCE_NEW_CLUSTER           hard     hard     hard    -     hard   -           hard     hard  hard     -       -       hard   -
-            VERSION_SKEW                hard     hard     hard    -     hard   -           hard     hard  -        -       -       hard   -
-            VOLUME_NOT_MOUNTED          hard     hard     hard    -     hard   -           hard     hard  hard     -       -       hard   -
-            NO_DATA                     hard     hard     hard    -     hard   -           -        -     -        -       -       hard   -
-            WRONG_DATA                  hard     hard     hard    -     hard   -           -        -     -        -       -       hard   -
-            CLUSTER_REPLACED            hard     hard     hard    -     hard   -           -        -     -        -       -       hard   -
-            CLUSTER_ROLLED_BACK         hard     hard     hard    -     hard   -           hard     hard  hard     -       -       hard   -
-            MEMBER_ROLLED_BACK          hard     hard     hard    -     hard   -           -        -     -        -       -       hard   -
-            START_BLOCKED               hard     hard     hard    -     hard   -           -        -     -        -       -       hard   -
-            STOPPED_FOR_REBUILD         hard     hard     hard    -     hard   -           -        -     -        -       -       hard   -
-            SETTINGS_REJECTED           soft     soft     soft    -     note   -           soft     soft  soft     -       -       hard   -
-            WAL_UNUSABLE                soft     soft     soft    soft  note   -           -        -     -        -       -       hard   -
-            DATABASE_DAMAGED            soft     soft     soft    soft  note   hard        -        -     -        -       -       hard   hard
-            POSSIBLE_FORCE_NEW_CLUSTER  soft     soft     soft    -     note   -           soft     soft  soft     -       -       -      -
-            VALIDATION_CRASHED          soft     soft     soft    -     note   -           soft     soft  soft     -       -       -      -
-            HOST_COMMAND_REJECTED       soft     soft     soft    -     note   -           soft     soft  soft     -       -       -      -
-            INVALID_CERTIFICATE         soft     soft     soft    -     note   -           soft     soft  soft     -       -       -      -
-            NO_DATABASE                 soft     soft     soft    -     note   -           -        -     -        -       -       -      -
-            STRAY_MANIFEST              soft     soft     soft    -     note   -           soft     soft  soft     -       -       -      -
-            PEER_URL_MISMATCH           soft     soft     soft    -     note   -           -        -     -        -       -       -      -
-            V2_API_OFF                  soft     soft     soft    -     note   -           soft     soft  soft     -       -       -      -
-            QUOTA_BELOW_DATABASE        soft     soft     soft    -     note   -           -        -     -        -       -       -      -
-            QUOTA_BELOW_CLUSTER         -        -        -       -     -      -           soft     soft  -        -       -       -      -
-            QUOTA_BELOW_SOURCE          -        -        -       -     -      -           -        -     soft     -       -       -      -
-            RELOAD_PENDING              soft     note     note    -     note   -           note     note  note     -       -       -      -
-            VOLUME_NOT_AT_BOOT          -        -        soft    -     -      -           -        -     -        -       -       -      -
-            DATA_TEMPORARY              -        -        soft    -     -      -           -        -     -        -       -       -      -
-            DATA_HIDDEN                 -        -        -       -     -      -           hard     hard  hard     -       -       -      -
-            LOGIN_NOT_ROOT              -        -        -       -     -      hard        hard     hard  -        hard    hard    -      hard
-            LEADER_NOT_MOVABLE          hard     hard     hard    hard  -      hard        -        -     -        -       -       -      -
-            IGNORED_SETTINGS            note     note     note    -     note   -           note     note  note     -       -       -      -
-            HOST_COMMAND_UNUSABLE       note     note     note    -     note   -           hard     hard  hard     -       -       -      -
-            SETTINGS_UNREADABLE         note     note     note    -     note   -           note     note  note     -       -       -      -
-            WAL_NOT_CHECKED             note     note     note    note  -      -           -        -     -        -       -       -      -
-            NOT_CHECKED                 note     note     note    -     note   -           note     note  note     -       -       -      -
+            fact                        restart  command  reboot  stop  start  requested-start  defragment  recover  join  rebuild  remove  backup  guard  clear-alarm
+            FORCE_NEW_CLUSTER           hard     hard     hard    -     hard   hard             -           hard     hard  hard     -       -       hard   -
+            VERSION_SKEW                hard     hard     hard    -     hard   hard             -           hard     hard  -        -       -       hard   -
+            VOLUME_NOT_MOUNTED          hard     hard     hard    -     hard   hard             -           hard     hard  hard     -       -       hard   -
+            NO_DATA                     hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
+            WRONG_DATA                  hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
+            CLUSTER_REPLACED            hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
+            CLUSTER_ROLLED_BACK         hard     hard     hard    -     hard   hard             -           hard     hard  hard     -       -       hard   -
+            MEMBER_ROLLED_BACK          hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
+            START_BLOCKED               hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
+            STOPPED_FOR_REBUILD         hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
+            SETTINGS_REJECTED           soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       hard   -
+            WAL_UNUSABLE                soft     soft     soft    soft  note   note             -           -        -     -        -       -       hard   -
+            DATABASE_DAMAGED            soft     soft     soft    soft  note   note             hard        -        -     -        -       -       hard   hard
+            POSSIBLE_FORCE_NEW_CLUSTER  soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       -      -
+            VALIDATION_CRASHED          soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       -      -
+            HOST_COMMAND_REJECTED       soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       -      -
+            INVALID_CERTIFICATE         soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       -      -
+            NO_DATABASE                 soft     soft     soft    -     note   note             -           -        -     -        -       -       -      -
+            STRAY_MANIFEST              soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       -      -
+            PEER_URL_MISMATCH           soft     soft     soft    -     note   note             -           -        -     -        -       -       -      -
+            V2_API_OFF                  soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       -      -
+            QUOTA_BELOW_DATABASE        soft     soft     soft    -     note   hard             -           -        -     -        -       -       -      -
+            QUOTA_BELOW_CLUSTER         -        -        -       -     -      -                -           soft     soft  -        -       -       -      -
+            QUOTA_BELOW_SOURCE          -        -        -       -     -      -                -           -        -     soft     -       -       -      -
+            RELOAD_PENDING              soft     note     note    -     note   note             -           note     note  note     -       -       -      -
+            VOLUME_NOT_AT_BOOT          -        -        soft    -     -      -                -           -        -     -        -       -       -      -
+            DATA_TEMPORARY              -        -        soft    -     -      -                -           -        -     -        -       -       -      -
+            DATA_HIDDEN                 -        -        -       -     -      -                -           hard     hard  hard     -       -       -      -
+            LOGIN_NOT_ROOT              -        -        -       -     -      -                hard        hard     hard  -        hard    hard    -      hard
+            LEADER_NOT_MOVABLE          hard     hard     hard    hard  -      -                hard        -        -     -        -       -       -      -
+            IGNORED_SETTINGS            note     note     note    -     note   note             -           note     note  note     -       -       -      -
+            HOST_COMMAND_UNUSABLE       note     note     note    -     note   note             -           hard     hard  hard     -       -       -      -
+            SETTINGS_UNREADABLE         note     note     note    -     note   note             -           note     note  note     -       -       -      -
+            WAL_NOT_CHECKED             note     note     note    note  -      -                -           -        -     -        -       -       -      -
+            NOT_CHECKED                 note     note     note    -     note   note             -           note     note  note     -       -       -      -
             """;
 
     private static final Map<Kind, List<Effect>> ROWS = parse(TABLE);

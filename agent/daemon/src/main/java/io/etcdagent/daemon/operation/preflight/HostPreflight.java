@@ -136,6 +136,7 @@ public final class HostPreflight implements Preflight {
                 findings.addAll(quotaCheck.check(
                         LocalMember.quota(nextStart.settings()),
                         nextStart.runningSettings().map(LocalMember::quota),
+                        sizeOf(nextStart.settings().databaseFile()),
                         cluster));
                 findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
             }
@@ -157,6 +158,15 @@ public final class HostPreflight implements Preflight {
         }
         findings.addAll(checkCluster(cluster));
         return new PreflightReport(findings, peerSettings, Optional.ofNullable(pod));
+    }
+
+    private static long sizeOf(Path file) {
+        try {
+            return Files.size(file);
+        } catch (IOException e) {
+            // The check of the data says why.
+            return 0;
+        }
     }
 
     /** Returns whether the last good manifest passes the preflight. The kubelet applies it without asking any gate. */

@@ -12,8 +12,10 @@ public enum Procedure implements WireEnum {
     REBOOT,
     /** A stop until further notice. */
     STOP,
-    /** A start by the agent or by the rescue timer. */
+    /** The start with which the agent or the rescue timer completes an operation whose gates have passed. */
     START,
+    /** An operator's start, or the one after the caller's command. It must also pass as a {@link #START}. */
+    REQUESTED_START,
     /** Alone or in a rollout. If it stops etcd, it must also pass as a {@link #RESTART}. */
     DEFRAGMENT,
     RECOVER,
@@ -34,7 +36,7 @@ public enum Procedure implements WireEnum {
             case STOP_FOR_COMMAND, STOP_FOR_UPGRADE -> COMMAND;
             case STOP_FOR_REBOOT -> REBOOT;
             case STOP -> STOP;
-            case START -> START;
+            case START -> REQUESTED_START;
             case DEFRAGMENT -> DEFRAGMENT;
             case RECOVER -> RECOVER;
             case JOIN -> JOIN;

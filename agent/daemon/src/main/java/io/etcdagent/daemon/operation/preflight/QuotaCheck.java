@@ -18,9 +18,8 @@ final class QuotaCheck {
 
     private static final String SETTING = "quota-backend-bytes";
 
-    // What etcd last ran with. The caller's command changes the settings while etcd is stopped, and the size of the
-    // file
-    // is no substitute then, because bbolt allocates up to 16 MiB ahead.
+    // What etcd last ran with, because the caller's command changes the settings while etcd is stopped. The size of
+    // the file is only an upper bound, because bbolt allocates up to 16 MiB ahead.
     private Quota lastQuota = Quota.UNKNOWN;
     private long lastBytes;
 
@@ -28,10 +27,11 @@ final class QuotaCheck {
      * Runs the check.
      *
      * @param running the quota of the running etcd, or empty if there is none or its settings are not visible
+     * @param fileBytes the size of the database file, which an operator may have shrunk since etcd ran, or 0 if unknown
      */
-    List<PreflightFinding> check(Quota next, Optional<Quota> running, ClusterView cluster) {
+    List<PreflightFinding> check(Quota next, Optional<Quota> running, long fileBytes, ClusterView cluster) {
         lastQuota = running.orElse(lastQuota);
-        lastBytes = cluster.localStatus().map(MemberStatus::dbSize).orElse(lastBytes);
+        lastBytes = cluster.localStatus().map(MemberStatus::dbSize).orElse(Math.min(lastBytes, fileBytes));
         boolean full = cluster.alarms().stream().anyMatch(Alarm::isNoSpace);
         List<PreflightFinding> findings = new ArrayList<>();
         // A start that makes nothing worse must get through: it may be one of several that raise the quota.
@@ -39,9 +39,8 @@ final class QuotaCheck {
         if (worse && next.refusesWritesAt(lastBytes)) {
             findings.add(tooSmall(Kind.QUOTA_BELOW_DATABASE, "its database", lastBytes, next));
         }
-        // A new member gets a copy of another's file, with its free pages. The reserve for the agents' own writes is
-        // not
-        // required here, because it is what the joins after a restore use up.
+        // A new member gets a copy of another's file, with its free pages. The reserve for the agents' own writes
+        // is not required here, because it is what the joins after a restore use up.
         if (!full && !cluster.isLocalMemberServing() && next.percentOf(cluster.maxDbSize()) >= 100) {
             findings.add(tooSmall(Kind.QUOTA_BELOW_CLUSTER, "the cluster's database", cluster.maxDbSize(), next));
         }

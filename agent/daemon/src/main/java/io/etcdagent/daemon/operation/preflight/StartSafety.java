@@ -37,17 +37,18 @@ public final class StartSafety {
     /**
      * Judges the next start.
      *
-     * @param examination empty if the data was not examined
+     * @param examination empty for a start that completes an operation, and present for one that is requested or advised
      */
     public static StartVerdict judge(PreflightReport preflight, Optional<Examination> examination) {
-        List<PreflightFinding> hazards = preflight.blockers(Procedure.START);
+        Procedure start = examination.isPresent() ? Procedure.REQUESTED_START : Procedure.START;
+        List<PreflightFinding> hazards = preflight.blockers(start);
         if (hazards.isEmpty() && examination.isPresent()) {
             hazards = findHazards(examination.get());
         }
         return new StartVerdict(
                 hazards.isEmpty(),
                 preflight.isPartial(),
-                preflight.concerning(Procedure.START).summary(hazards),
+                preflight.concerning(start).summary(hazards),
                 PreflightReport.steps(hazards).stream().distinct().toList());
     }
 

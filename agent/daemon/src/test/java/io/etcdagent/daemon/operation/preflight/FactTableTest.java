@@ -55,6 +55,14 @@ class FactTableTest {
         assertEquals(finding.isProven(), finding.effectOn(Procedure.GUARD).refuses());
     }
 
+    /** Otherwise a start would be accepted that then leaves the member down. */
+    @ParameterizedTest
+    @EnumSource
+    void requestedStart_isRefusedWheneverAnyStartIs(Kind fact) {
+        assertTrue(!FactTable.effectOf(fact, Procedure.START).refuses()
+                || FactTable.effectOf(fact, Procedure.REQUESTED_START) == Effect.HARD);
+    }
+
     /** Otherwise a member would be stopped that the agent then refuses to start. */
     @ParameterizedTest
     @EnumSource(names = {"RESTART", "COMMAND", "REBOOT"})

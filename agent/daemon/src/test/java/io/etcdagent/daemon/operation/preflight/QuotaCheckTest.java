@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.preflight;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.Quota;
@@ -16,6 +17,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class QuotaCheckTest {
 
     private final QuotaCheck check = new QuotaCheck();
+    private long fileMib = 56;
 
     /** Returns three members whose databases have 40 MiB. */
     private static ClusterFixture cluster(boolean full) {
@@ -28,7 +30,11 @@ class QuotaCheckTest {
 
     private List<Kind> check(long nextMib, @Nullable Long runningMib, ClusterView view) {
         return check
-                .check(new Quota(nextMib << 20), Optional.ofNullable(runningMib).map(mib -> new Quota(mib << 20)), view)
+                .check(
+                        new Quota(nextMib << 20),
+                        Optional.ofNullable(runningMib).map(mib -> new Quota(mib << 20)),
+                        fileMib << 20,
+                        view)
                 .stream()
                 .map(PreflightFinding::kind)
                 .toList();
@@ -65,6 +71,13 @@ class QuotaCheckTest {
         assertEquals(
                 List.of(Kind.QUOTA_BELOW_DATABASE, Kind.QUOTA_BELOW_CLUSTER),
                 check(16, null, cluster(false).unreachable(1).cluster()));
+    }
+
+    @Test
+    void check_fileIsShrunkWhileEtcdIsStopped_allowsLowerQuota() {
+        assertEquals(List.of(), check(256, 256L, cluster(false).cluster()));
+        fileMib = 8;
+        assertFalse(check(16, null, cluster(false).unreachable(1).cluster()).contains(Kind.QUOTA_BELOW_DATABASE));
     }
 
     @ParameterizedTest
