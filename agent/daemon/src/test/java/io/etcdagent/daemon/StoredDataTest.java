@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertNotNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.fail;
 
 import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
@@ -91,6 +92,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * state} directory, the agent's files in etcd's {@code data} directory, and {@code keys.tsv} if a member was running.
  */
 class StoredDataTest {
+    private static final String HOST_WAS_ASKED = "Opening a file must not ask the host";
 
     private static final Path CAPTURES = Path.of("src/test/resources/stored");
     private static final Keys KEYS = new Keys("/etcd-agent");
@@ -239,7 +241,8 @@ class StoredDataTest {
             new DivergenceDetector(connections, state, TIME).close();
         }
         var unusedServices = new DependentServices(unit, state.resolve("dependents.json"), Duration.ZERO, TIME);
-        var unusedCheck = new PendingRestartCheck(unit, StoredDataTest::unexpected, pid -> unexpected(), state, TIME);
+        var unusedCheck =
+                new PendingRestartCheck(unit, () -> fail(HOST_WAS_ASKED), pid -> fail(HOST_WAS_ASKED), state, TIME);
         var unusedIncidents = incidents(state);
         var unusedRollouts = StoredRollouts.history(state.resolve("rollouts.json"));
         var unusedMarks = HighWaterMarks.stateFile(state).read(PersistedState::marks);
@@ -456,10 +459,6 @@ class StoredDataTest {
         NodeIdentity node = new NodeIdentity("host1", "1", unit.name(), "systemd", unit.spelling());
         return new IncidentHistory(
                 state.resolve("incidents.json"), node, unit, () -> "boot", Duration.ofSeconds(5), TIME);
-    }
-
-    private static <T> T unexpected() {
-        throw new AssertionError("Opening a file must not ask the host");
     }
 
     private static Format formatOf(String name) {

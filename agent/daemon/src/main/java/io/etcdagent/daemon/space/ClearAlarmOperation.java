@@ -214,7 +214,7 @@ public final class ClearAlarmOperation extends Operation {
                         "measure",
                         () -> size.set(storage.reads()
                                 .measureMinimumSize(localEtcd.connection(), status.get(), file, run.time()::nanos)));
-                return size.get();
+                return Objects.requireNonNull(size.get());
             });
         } catch (IOException e) {
             log.info("Cannot measure the database before its compaction: {}", FileErrors.describe(e));

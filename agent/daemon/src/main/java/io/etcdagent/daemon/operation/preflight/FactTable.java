@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.preflight;
 
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import java.util.EnumMap;
+import java.util.Iterator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -93,28 +94,33 @@ public final class FactTable {
             NOT_CHECKED                 note     note     note    -     note   note             -           note     note  note     -       -       -      -
             """;
 
-    private static final Map<Kind, List<Effect>> ROWS = parse(TABLE);
+    private static final Map<Kind, Map<Procedure, Effect>> ROWS = parse(TABLE);
 
     private FactTable() {}
 
     public static Effect effectOf(Kind fact, Procedure procedure) {
-        return Objects.requireNonNull(ROWS.get(fact)).get(procedure.ordinal());
+        return Objects.requireNonNull(Objects.requireNonNull(ROWS.get(fact)).get(procedure));
     }
 
     /** Throws {@link IllegalArgumentException} unless the table has exactly one cell for each fact and procedure. */
-    static Map<Kind, List<Effect>> parse(String table) {
+    static Map<Kind, Map<Procedure, Effect>> parse(String table) {
         List<List<String>> lines =
                 table.lines().map(line -> List.of(line.split(" +", -1))).toList();
         List<String> header = Stream.concat(
                         Stream.of("fact"), Stream.of(Procedure.values()).map(Procedure::wireName))
                 .toList();
         require(lines.get(0).equals(header), "The columns must be " + header);
-        Map<Kind, List<Effect>> rows = new EnumMap<>(Kind.class);
+        Map<Kind, Map<Procedure, Effect>> rows = new EnumMap<>(Kind.class);
         for (List<String> line : lines.subList(1, lines.size())) {
             Kind fact = Kind.valueOf(line.get(0));
             require(line.size() == header.size(), fact + " needs one cell for each procedure");
             require(!rows.containsKey(fact), fact + " has two rows");
-            rows.put(fact, line.stream().skip(1).map(Effect::parse).toList());
+            Map<Procedure, Effect> row = new EnumMap<>(Procedure.class);
+            Iterator<String> cells = line.listIterator(1);
+            for (Procedure procedure : Procedure.values()) {
+                row.put(procedure, Effect.parse(cells.next()));
+            }
+            rows.put(fact, row);
         }
         for (Kind fact : Kind.values()) {
             require(rows.containsKey(fact), fact + " has no row");

@@ -12,6 +12,7 @@ import io.etcdagent.daemon.operation.preflight.PreflightFinding.Severity;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -25,7 +26,7 @@ class FactTableTest {
         assertEquals(
                 Kind.values().length * Procedure.values().length,
                 FactTable.parse(FactTable.TABLE).values().stream()
-                        .mapToInt(List::size)
+                        .mapToInt(Map::size)
                         .sum());
     }
 
