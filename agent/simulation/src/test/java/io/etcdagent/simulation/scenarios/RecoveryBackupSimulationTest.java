@@ -10,9 +10,10 @@ import io.etcdagent.simulation.kernel.Scheduler;
 import io.etcdagent.simulation.kernel.Statistics.Outcome;
 import io.etcdagent.simulation.operator.Shell;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 
-/** Tests what a recovery says about backups before it is confirmed. */
+/** Tests what the advice and the dry run of a recovery say about backups. */
 class RecoveryBackupSimulationTest {
 
     @Test
@@ -47,6 +48,32 @@ class RecoveryBackupSimulationTest {
             wipe(fixture, victim);
 
             assertDryRunSays(fixture, victim, " min old, on ");
+        });
+    }
+
+    @Test
+    void diagnose_onlyMemberHasStartedWithoutData_offersItsBackupFirst() {
+        Scheduler.runMany(1, scheduler -> {
+            RepairFixture fixture = new RepairFixture(scheduler, 1);
+            SimulatedHost host = fixture.hosts.get(0);
+            for (int write = 0; write < 200; write++) {
+                assertTrue(fixture.clients.write(host.name()).isPresent());
+            }
+            Shell shell = new Shell(scheduler, fixture.etcd, (ignored, command) -> outcome -> {});
+            assertEquals(
+                    Outcome.SUCCEEDED,
+                    shell.run(host, "etcd-agentctl backup now").outcome());
+            fixture.settle();
+            fixture.clients.stop();
+            wipe(fixture, host);
+            host.unit().startManually();
+            fixture.settle();
+
+            List<String> commands = shell.run(host, "etcd-agentctl diagnose").steps().stream()
+                    .map(step -> String.valueOf(step.command()))
+                    .toList();
+            assertTrue(commands.get(0).matches("etcd-agentctl restore etcd-.*[.]db --dry-run"), commands::toString);
+            assertEquals("etcd-agentctl accept-rollback", commands.get(1));
         });
     }
 

@@ -64,7 +64,7 @@ public record Assessment(
      * What is needed to spell commands for this host.
      *
      * @param config etcd's settings, if they are readable
-     * @param rebuildSource the local source that loses least; looked for only if there is no quorum
+     * @param rebuildSource the local source that loses least; looked for only without a quorum, or after a loss of writes
      * @param peerSettings those of etcd's next start, if the preflight could read them
      * @param pod likewise, if etcd runs as a static pod
      */

@@ -105,10 +105,30 @@ final class DataRows extends Rows {
             return Plan.of(RepairAction.CHOOSE_CLUSTER, accept).or(keepLocalWrites());
         }
         List<Member> down = otherVoters(voter -> !target.isServing(voter));
-        return down.isEmpty()
-                ? Plan.of(RepairAction.ACCEPT_ROLLBACK, accept)
-                : askHosts("To see whether the missing writes still exist", down)
-                        .or(accept);
+        if (!down.isEmpty()) {
+            return askHosts("To see whether the missing writes still exist", down)
+                    .or(accept);
+        }
+        return findNewerBackup()
+                .map(restore -> Plan.of(
+                        RepairAction.ACCEPT_ROLLBACK,
+                        restore,
+                        accept.withPurpose("To go on without those writes instead")))
+                .orElse(Plan.of(RepairAction.ACCEPT_ROLLBACK, accept));
+    }
+
+    /** Offers a backup on this host that has more than the cluster, as after a boot has emptied the data directory. */
+    private Optional<Step> findNewerBackup() {
+        return state.host()
+                .rebuildSource()
+                .filter(source -> source.backup().isPresent()
+                        && target.statuses().allMatch(status -> status.revision() < source.revision()))
+                .map(source -> Steps.previewRebuild(
+                                otherVoters().isEmpty() ? Place.HERE : Place.WHOLE_CLUSTER,
+                                "A backup has more than the cluster (revision " + source.revision()
+                                        + "). To preview its restore",
+                                source.backup())
+                        .optional());
     }
 
     /** Returns whether some serving voters are intact, but the quorum needs a diverged one, so none can be replaced. */

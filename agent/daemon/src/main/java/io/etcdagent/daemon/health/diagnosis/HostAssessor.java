@@ -68,7 +68,9 @@ public record HostAssessor(
                         .filter(target::hasForeignAddress)
                         .filter(otherClusters::acceptsPeers)
                         .isPresent(),
-                target.quorum() == Quorum.SERVING ? Optional.empty() : rebuildSource.get());
+                target.quorum() == Quorum.SERVING && target.dataLoss().cluster().isEmpty()
+                        ? Optional.empty()
+                        : rebuildSource.get());
     }
 
     /** Plans without reading etcd's data and log. Does not block. See {@code Advisor.nextSteps}. */
