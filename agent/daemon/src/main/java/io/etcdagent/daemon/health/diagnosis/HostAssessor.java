@@ -68,9 +68,14 @@ public record HostAssessor(
                         .filter(target::hasForeignAddress)
                         .filter(otherClusters::acceptsPeers)
                         .isPresent(),
-                target.quorum() == Quorum.SERVING && target.dataLoss().cluster().isEmpty()
-                        ? Optional.empty()
-                        : rebuildSource.get());
+                mayNeedRebuild(target) ? rebuildSource.get() : Optional.empty());
+    }
+
+    private static boolean mayNeedRebuild(ClusterView cluster) {
+        return cluster.quorum() != Quorum.SERVING
+                || cluster.dataLoss().cluster().isPresent()
+                || cluster.servingVoters().stream()
+                        .anyMatch(voter -> cluster.rolledBackMembers().containsKey(voter.id()));
     }
 
     /** Plans without reading etcd's data and log. Does not block. See {@code Advisor.nextSteps}. */
