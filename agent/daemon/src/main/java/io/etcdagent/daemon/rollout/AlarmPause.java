@@ -45,6 +45,11 @@ final class AlarmPause {
                     .map(cause -> new Pause(rollout.view().revision(), cause, time.timestamp()))
                     .orElse(null);
         }
+        return findKnown(rollout);
+    }
+
+    /** Like {@link #findDue}, without looking for a new alarm. */
+    Optional<Rollout> findKnown(Rollout rollout) {
         return findPause(rollout).map(due -> rollout.pauseAutomatically(due.cause(), due.since()));
     }
 

@@ -23,6 +23,7 @@ import io.etcdagent.daemon.operation.gates.RequestRefusedException.Reason;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
 import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.protocol.HistoryEntry;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
@@ -155,7 +156,7 @@ public final class Rollouts implements AutoCloseable {
         Optional<String> id = expectedId;
         try {
             for (int attempt = 0; attempt < MAX_WRITE_ATTEMPTS; attempt++) {
-                Rollout rollout = current(id);
+                Rollout rollout = storeAlarmPause(current(id));
                 if (pausedSince.isPresent()) {
                     rollout.requireSamePause(pausedSince.get());
                 }
@@ -173,6 +174,20 @@ public final class Rollouts implements AutoCloseable {
             throw new RequestRefusedException(Reason.NOT_READY, e);
         }
         throw new RequestRefusedException(Reason.CONFLICT, "The rollout is being modified concurrently. Try again.");
+    }
+
+    /** Returns the rollout with the pause that its clients have been shown. Otherwise a resume would find nothing to do. */
+    private Rollout storeAlarmPause(Rollout rollout) throws RequestRefusedException {
+        Rollout paused = alarmPause.findKnown(rollout).orElse(null);
+        try {
+            return paused == null ? rollout : store.write(paused).orElse(rollout);
+        } catch (CoordinationException e) {
+            throw new RequestRefusedException(
+                    Reason.CONFLICT,
+                    Notice.of("The rollout stays paused while etcd refuses writes.")
+                            .withDetail(e.getMessage())
+                            .withNext(NextStep.findCause()));
+        }
     }
 
     /** Aborts this cluster's rollout if it is running or paused, and returns its ID. */

@@ -1,6 +1,7 @@
 package io.etcdagent.simulation.scenarios;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.ctl.core.ExitCode;
@@ -67,6 +68,11 @@ class ComparisonSimulationTest {
             origin.call(api -> api.rollouts().startRollout(ROLLING_RESTART, Optional.empty(), OPERATOR));
         }
 
+        void resume() throws ApiException {
+            origin.call(api ->
+                    api.rollouts().changeRollout(RolloutState.RUNNING, new RolloutChangeRequest(null, null), OPERATOR));
+        }
+
         RolloutView awaitRollout() throws ApiException {
             fixture.scheduler.sleep(Duration.ofMinutes(10), "let the rollout run");
             RolloutView rollout = origin.call(api -> api.rollouts().rollout()).orElseThrow();
@@ -124,6 +130,7 @@ class ComparisonSimulationTest {
             OperationView step =
                     cluster.fixture.lastOperation(cluster.restarted().get(0));
             assertEquals(List.of("writes", "alarm"), step.losses());
+            assertThrows(ApiException.class, cluster::resume);
             assertTrue(step.message().contains("ETCD_QUOTA_BACKEND_BYTES"), step.message());
         });
     }
@@ -156,8 +163,7 @@ class ComparisonSimulationTest {
             assertEquals(RolloutState.PAUSED, cluster.awaitRollout().state());
 
             cluster.fixture.hosts.forEach(host -> host.installVersion(former));
-            cluster.origin.call(api ->
-                    api.rollouts().changeRollout(RolloutState.RUNNING, new RolloutChangeRequest(null, null), OPERATOR));
+            cluster.resume();
             assertEquals(RolloutState.SUCCEEDED, cluster.awaitRollout().state());
             cluster.fixture.hosts.forEach(host ->
                     assertEquals(former, cluster.fixture.node(host).settings().version()));
