@@ -684,9 +684,12 @@ public final class Operations implements AutoCloseable {
     /** Returns false if a later operation, or crash recovery, has yet to bring the member back. */
     private boolean endsMaintenance(OperationResult result) {
         PendingWork pending = pendingWork();
-        return result.state() == OperationState.REFUSED
-                ? pending instanceof PendingWork.None
-                : !result.unfinished() && !(pending instanceof PendingWork.Maintenance);
+        if (result.state() == OperationState.REFUSED) {
+            return pending instanceof PendingWork.None;
+        }
+        // A success has only its cleanup left, which may have failed because of the very loss that must be reported.
+        boolean memberIsBack = !result.unfinished() || result.state() == OperationState.SUCCEEDED;
+        return memberIsBack && !(pending instanceof PendingWork.Maintenance);
     }
 
     private static Notice internalError(String activity, RuntimeException e) {
