@@ -7,9 +7,13 @@
 scenario_comparison_ends_rollout() {
     expected_down=("${cluster_hosts[@]}")
     assert rollout_ends_at ETCD_ENABLE_GRPC_GATEWAY=false 'JSON gateway' || return 1
-    assert rollout_ends_at ETCD_MAX_REQUEST_BYTES=1536 'refuses a write of' || return 1
+    assert rollout_ends_at ETCD_MAX_REQUEST_BYTES=1536 'request is too large' || return 1
+    assert rollout_ends_at ETCD_MAX_TXN_OPS=10 'too many operations' || return 1
     assert rollout_ends_at ETCD_MAX_TXN_OPS=0 'accepts no writes' || return 1
     assert rollout_ends_at ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379 'does not answer at' || return 1
+    assert rollout_ends_at ETCD_MAX_CONCURRENT_STREAMS=1 'a client that watches' || return 1
+    assert rollout_ends_at ETCD_LISTEN_CLIENT_HTTP_URLS=https://127.0.0.1:2382 'HTTP clients' || return 1
+    assert rollout_ends_at ETCD_LISTEN_METRICS_URLS= 'no longer has a metrics URL' || return 1
     assert exits_with 0 ctl host1 rolling-restart --yes --settle 0
 }
 
@@ -73,6 +77,19 @@ scenario_comparison_judges_command() {
 
     assert v2_request DELETE config || return 1
     assert exits_with 0 on_admin "${restart[@]}" -- sed -i /^ETCD_ENABLE_V2=/d /etc/default/etcd
+}
+
+# The agent cannot even remove its record afterward.
+scenario_comparison_sees_lockout() {
+    local tls=/etc/ssl/etcd/ssl
+    expected_down=(host2)
+    assert grant_root_role root client || return 1
+    assert install -m 0600 -t "$(host_root host2)/root" "$ca_directory/client.pem" "$ca_directory/client-key.pem" || return 1
+    assert exits_with 1 ctl host2 restart --settle 0 -- etcdctl --endpoints "$(client_url host1)" --cacert "$tls/ca.pem" \
+        --cert /root/client.pem --key /root/client-key.pem auth enable || return 1
+    log "$output"
+    assert output_contains 'accepts no writes' || return 1
+    assert etcdctl_step host1 auth disable
 }
 
 # The first measurement outlasts the boot.

@@ -188,7 +188,8 @@ public record LocalMember(
                 .toList();
     }
 
-    private static URI toConnectable(URI url) {
+    /** Returns the URL at which this host reaches a listener. */
+    public static URI toConnectable(URI url) {
         return EtcdSettings.isWildcard(url) || UrlHost.of(url).equals("localhost")
                 ? URI.create(url.getScheme() + "://127.0.0.1:" + UrlHost.port(url))
                 : url;

@@ -53,7 +53,10 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                         urls(Probe.Kind.METRICS_URL),
                         remoteClients(),
                         largeRequests(),
+                        watches(),
                         jsonGateway(),
+                        remoteHttp(),
+                        metrics(),
                         v2Api(),
                         minorVersion(),
                         targetVersion(),
@@ -154,7 +157,9 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                 .filter(probe -> !probe.works() && (lostAll || worked.contains(probe.url())))
                 .map(probe -> new Loss(
                         kind == Probe.Kind.METRICS_URL ? Kind.API : Kind.CLIENT_URL,
-                        name + " does not answer at " + probe.url() + ": " + probe.error() + ".",
+                        name + " does not answer at "
+                                + (kind == Probe.Kind.METRICS_URL ? probe.url() : "one of its client URLs") + ": "
+                                + probe.error() + ".",
                         patience(probe, CONNECT_PATIENCE)));
     }
 
@@ -182,9 +187,38 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
         return findLost(Probe.Kind.LARGE_REQUEST)
                 .map(probe -> new Loss(
                         Kind.WRITES,
-                        name + " refuses a write of " + FileSize.format(MemberMeter.LARGE_REQUEST_BYTES) + ": "
+                        name + " refuses a transaction of " + FileSize.format(MemberMeter.LARGE_REQUEST_BYTES) + ": "
                                 + probe.error() + ".",
                         patience(probe, WRITE_PATIENCE)));
+    }
+
+    private Stream<Loss> watches() {
+        return findLost(Probe.Kind.WATCH)
+                .map(probe -> new Loss(
+                        Kind.API,
+                        name + " no longer serves a client that watches: " + probe.error() + ".",
+                        patience(probe, WRITE_PATIENCE)));
+    }
+
+    /** Says nothing if a client URL is lost, which explains it. */
+    private Stream<Loss> remoteHttp() {
+        return findLost(Probe.Kind.REMOTE_HTTP)
+                .filter(probe -> urls(Probe.Kind.ADVERTISED_URL).findAny().isEmpty())
+                .map(probe -> new Loss(
+                        Kind.API,
+                        name + " no longer serves HTTP clients such as Patroni at " + probe.url() + ": " + probe.error()
+                                + ".",
+                        patience(probe, CONNECT_PATIENCE)));
+    }
+
+    /** Another metrics URL is no loss, but none at all is. */
+    private Stream<Loss> metrics() {
+        boolean measured = !after.probes(Probe.Kind.LISTEN_URL).isEmpty();
+        return measured
+                        && before.works(Probe.Kind.METRICS_URL)
+                        && after.probes(Probe.Kind.METRICS_URL).isEmpty()
+                ? loss(Kind.API, name + " no longer has a metrics URL, which monitoring may use.")
+                : Stream.empty();
     }
 
     private Stream<Loss> jsonGateway() {

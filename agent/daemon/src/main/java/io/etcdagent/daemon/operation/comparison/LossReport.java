@@ -67,12 +67,13 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         if (changes == 0) {
             return notice.withNext(NextStep.findCause());
         }
-        String undo = "To go back, undo " + (changes == 1 ? "that change" : "those changes");
+        String undo = "To go back, undo " + (changes == 1 ? "that change" : "the change that is the cause")
+                + " wherever you have made it";
         // A restart needs the lock, which cannot be had during an alarm.
         return losses.stream().anyMatch(loss -> loss.kind() == Loss.Kind.ALARM)
                 ? notice.withDetail(undo + ".")
                         .withNext(NextStep.findCause().withPurpose("Once that is undone, to see what remains"))
-                : notice.withDetail(undo + " and restart " + comparison.name() + " again.")
+                : notice.withDetail(undo + ", and restart " + comparison.name() + " again.")
                         .withNext(restart);
     }
 

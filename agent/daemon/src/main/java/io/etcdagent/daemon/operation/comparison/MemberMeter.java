@@ -9,9 +9,11 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.comparison.Measurement.ActiveAlarm;
 import io.etcdagent.daemon.operation.comparison.Measurement.Blocker;
 import io.etcdagent.daemon.operation.comparison.Measurement.Outlook;
@@ -32,6 +34,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -41,6 +45,9 @@ public final class MemberMeter implements Meter {
 
     /** As large as a Kubernetes node, and far below any limit that is set on purpose. etcd's default is 1.5 MiB. */
     static final int LARGE_REQUEST_BYTES = 16 << 10;
+
+    /** Half of etcd's default limit. */
+    private static final int LARGE_REQUEST_OPERATIONS = 64;
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
 
@@ -92,6 +99,8 @@ public final class MemberMeter implements Meter {
         List<Probe> probes = new ArrayList<>(writes);
         probes.addAll(tryClientUrls(cluster, member));
         member.ifPresent(local -> probes.addAll(tryHttp(local, apis, status.version())));
+        member.flatMap(local -> findRemoteHttpUrl(local.settings(), cluster))
+                .ifPresent(url -> probes.add(tryGet(Kind.REMOTE_HTTP, url, "/version")));
         return new Measurement(
                 status.clusterId().hex(),
                 status.version(),
@@ -141,11 +150,55 @@ public final class MemberMeter implements Meter {
             member.commit(Transaction.begin().put(key, ""), TIMEOUT);
             member.commit(Transaction.begin().delete(key), TIMEOUT);
         });
-        // Deleting an absent key passes the same limits as a put, but takes no room in the database.
-        Transaction large = Transaction.begin().delete(key + "-".repeat(LARGE_REQUEST_BYTES));
+        Transaction large = deleteAbsentKeys(key);
         return write.works()
-                ? List.of(write, attempt(Kind.LARGE_REQUEST, url, () -> member.commit(large, TIMEOUT)))
+                ? List.of(
+                        write,
+                        attempt(Kind.LARGE_REQUEST, url, () -> member.commit(large, TIMEOUT)),
+                        attempt(Kind.WATCH, url, () -> readBesideWatch(member, key)))
                 : List.of(write);
+    }
+
+    /** Passes the same limits as a large put, but takes no room in the database. */
+    private static Transaction deleteAbsentKeys(String prefix) {
+        String padding = "-".repeat(LARGE_REQUEST_BYTES / LARGE_REQUEST_OPERATIONS);
+        Transaction transaction = Transaction.begin();
+        for (int number = 0; number < LARGE_REQUEST_OPERATIONS; number++) {
+            transaction = transaction.delete(prefix + padding + number);
+        }
+        return transaction;
+    }
+
+    private void readBesideWatch(EtcdConnection member, String key) throws EtcdException {
+        CompletableFuture<Optional<EtcdException>> outcome = new CompletableFuture<>();
+        Time.Signal answered = host.time().signal();
+        EtcdConnection.Watch watch = member.watch(key, new EtcdConnection.WatchListener() {
+            @Override
+            public void onStart() {
+                outcome.complete(Optional.empty());
+                answered.raise();
+            }
+
+            @Override
+            public void onChange(List<String> keys) {}
+
+            @Override
+            public void onError(EtcdException cause) {
+                outcome.complete(Optional.of(cause));
+                answered.raise();
+            }
+        });
+        try (watch) {
+            answered.await(TIMEOUT);
+            Optional<EtcdException> error = outcome.getNow(
+                    Optional.of(new EtcdException(EtcdException.Kind.TIMEOUT, "the watch has not started")));
+            if (error.isPresent()) {
+                throw error.get();
+            }
+            member.linearizableRead(TIMEOUT);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 
     private List<Probe> tryClientUrls(ClusterView cluster, Optional<LocalMember> member) {
@@ -170,7 +223,10 @@ public final class MemberMeter implements Meter {
 
     private List<Probe> tryHttp(LocalMember member, HttpApiProbe apis, String version) {
         List<Probe> probes = new ArrayList<>();
-        member.metricsUrls().stream().limit(MAX_URLS).forEach(url -> probes.add(tryMetrics(url)));
+        member.settings().urls("listen-metrics-urls").value().stream()
+                .limit(MAX_URLS)
+                .map(LocalMember::toConnectable)
+                .forEach(url -> probes.add(tryGet(Kind.METRICS_URL, url, "/metrics")));
         HttpApiProbe.findHttpUrl(member).ifPresent(url -> {
             probes.add(fromStatus(Kind.JSON_GATEWAY, url, apis.gatewayStatus(member, version)));
             probes.add(fromStatus(Kind.V2_API, url, apis.v2Status()));
@@ -178,14 +234,29 @@ public final class MemberMeter implements Meter {
         return probes;
     }
 
-    private Probe tryMetrics(URI url) {
+    /**
+     * Returns where a client on another host would send HTTP requests: to a separate HTTP URL if it can reach one, and
+     * otherwise to the advertised one.
+     */
+    private static Optional<URI> findRemoteHttpUrl(EtcdSettings settings, ClusterView cluster) {
+        Stream<URI> separate = settings.urls("listen-client-http-urls").value().stream()
+                .filter(url -> EtcdSettings.isWildcard(url) || isRemote(url))
+                .map(LocalMember::toConnectable);
+        Stream<URI> advertised = cluster.localMember().stream()
+                .flatMap(member -> member.clientUrls().stream())
+                .filter(MemberMeter::isRemote);
+        return Stream.concat(separate, advertised).findFirst();
+    }
+
+    private static boolean isRemote(URI url) {
+        return !EtcdSettings.isLoopbackOrWildcard(List.of(url));
+    }
+
+    private Probe tryGet(Kind kind, URI url, String path) {
         try {
-            return fromStatus(
-                    Kind.METRICS_URL,
-                    url,
-                    http.probe(url, "/metrics", 0, TIMEOUT).status());
+            return fromStatus(kind, url, http.probe(url, path, 0, TIMEOUT).status());
         } catch (IOException e) {
-            return Probe.failed(Kind.METRICS_URL, url, Outcome.NO_ANSWER, String.valueOf(e.getMessage()));
+            return Probe.failed(kind, url, Outcome.NO_ANSWER, String.valueOf(e.getMessage()));
         }
     }
 
@@ -195,7 +266,9 @@ public final class MemberMeter implements Meter {
             case 0 -> Probe.failed(kind, url, Outcome.NO_ANSWER, "no response from " + url);
             case HttpURLConnection.HTTP_UNAVAILABLE ->
                 Probe.failed(kind, url, Outcome.NO_ANSWER, "HTTP status " + status);
-            case HttpURLConnection.HTTP_NOT_FOUND -> Probe.failed(kind, url, Outcome.REFUSED, "HTTP status " + status);
+            // A port that serves only gRPC answers with "unsupported media type".
+            case HttpURLConnection.HTTP_NOT_FOUND, HttpURLConnection.HTTP_UNSUPPORTED_TYPE ->
+                Probe.failed(kind, url, Outcome.REFUSED, "HTTP status " + status);
             default -> Probe.working(kind, url);
         };
     }

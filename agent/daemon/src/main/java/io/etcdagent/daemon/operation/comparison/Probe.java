@@ -15,11 +15,15 @@ public record Probe(Kind kind, String url, Outcome outcome, String error) {
         WRITE,
         /** A write request of the size of an ordinary object. */
         LARGE_REQUEST,
+        /** A read on a connection that has an open watch, as most clients make them. */
+        WATCH,
         /** A new gRPC connection to a URL of listen-client-urls. */
         LISTEN_URL,
         /** A new gRPC connection to a client URL in the member list. */
         ADVERTISED_URL,
         METRICS_URL,
+        /** An HTTP request to the address that other hosts would use. */
+        REMOTE_HTTP,
         JSON_GATEWAY,
         V2_API
     }

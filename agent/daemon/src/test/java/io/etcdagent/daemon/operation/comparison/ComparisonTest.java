@@ -173,7 +173,16 @@ class ComparisonTest {
     void losses_operatorHasChosenOtherUrls_none() {
         after.probes.put(Kind.LISTEN_URL, Map.of(OTHER_URL, Outcome.WORKS));
         after.probes.put(Kind.ADVERTISED_URL, Map.of(OTHER_URL, Outcome.WORKS, "https://vip:2379", Outcome.NO_ANSWER));
+        after.probes.put(Kind.METRICS_URL, Map.of(OTHER_URL, Outcome.WORKS));
+        assertLosses();
+    }
+
+    @Test
+    void losses_noMetricsUrlIsLeft_api() {
         after.probes.remove(Kind.METRICS_URL);
+        assertLosses(Loss.Kind.API);
+
+        before.probes.remove(Kind.METRICS_URL);
         assertLosses();
     }
 
@@ -303,7 +312,7 @@ class ComparisonTest {
         assertEquals(
                 "m1 no longer serves the JSON gateway, which Patroni needs: the error."
                         + " enable-grpc-gateway is false, and was not set."
-                        + " To go back, undo that change and restart m1 again. Once that is undone: etcd-agentctl restart",
+                        + " To go back, undo that change wherever you have made it, and restart m1 again. Once that is undone: etcd-agentctl restart",
                 report());
     }
 
@@ -314,7 +323,7 @@ class ComparisonTest {
         assertEquals(
                 "m1 has raised the alarm NOSPACE, so the whole cluster refuses writes."
                         + " quota-backend-bytes is 8, and was not set."
-                        + " To go back, undo that change. Once that is undone, to see what remains: etcd-agentctl health",
+                        + " To go back, undo that change wherever you have made it. Once that is undone, to see what remains: etcd-agentctl health",
                 report());
     }
 }
