@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.restart;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
-import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -72,13 +71,7 @@ public final class StartOperation extends Operation {
             OperationResult refusal = OperationResult.refused(run.request().kind(), failedGates);
             return isUnitActive() && !observation.isInRestartLoop()
                     ? refusal
-                    : refusal.withNotice(Notice.of(run.node().memberName() + " is still down.")
-                            .withNext(
-                                    stopped == null
-                                            ? List.of()
-                                            : List.of(spell(Steps.START
-                                                    .withPurpose("After fixing the cause")
-                                                    .optional()))));
+                    : refusal.withNotice(Notice.of(run.node().memberName() + " is still down."));
         }
         try {
             participant.release();
