@@ -11,6 +11,7 @@ import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.simulation.etcd.EtcdNode;
@@ -366,7 +367,10 @@ class JoinPathSimulationTest {
             repair.run(Repair::resumeAsPreviousRelease);
 
             assertTrue(repair.isVoter(repair.last), "the old member was removed");
+            // The comparison of before and after follows the end of the checkpoint.
+            repair.fixture.awaitIdle(repair.host);
             OperationView join = assertDoesNotThrow(() -> repair.fixture.lastOperation(repair.host));
+            assertEquals(OperationState.SUCCEEDED, join.state(), join::toString);
             assertTrue(
                     Objects.requireNonNull(join.notice()).next().stream()
                             .anyMatch(step -> "etcd-agentctl leave".equals(step.command())),
