@@ -16,6 +16,8 @@ public enum Aim implements WireEnum {
     DEFRAGMENT,
     /** This host has a new member, in the cluster that was joined or staged. */
     REPLACE,
+    /** Like {@link #REPLACE}, with the data that this host had, and so with the alarms that those raise. */
+    REBUILD,
     /** The operation does not end with a member that must serve, so only the dependent services are compared. */
     NONE;
 
@@ -26,10 +28,15 @@ public enum Aim implements WireEnum {
             case RESTART, STOP, STOP_FOR_COMMAND, STOP_FOR_REBOOT -> Optional.of(RESTART);
             case STOP_FOR_UPGRADE -> Optional.of(UPGRADE);
             case DEFRAGMENT -> Optional.of(DEFRAGMENT);
-            case RECOVER, JOIN, REBUILD, RESTORE -> Optional.of(REPLACE);
+            case RECOVER, JOIN, RESTORE -> Optional.of(REPLACE);
+            case REBUILD -> Optional.of(REBUILD);
             case PREPARE_REBUILD, STOP_FOR_REBUILD, RELEASE, LEAVE -> Optional.of(NONE);
             case GUARD, REBOOT_LOCK, CHECK_JOIN, CLEAR_ALARM, REMOVE -> Optional.empty();
         };
+    }
+
+    boolean createsMember() {
+        return this == REPLACE || this == REBUILD;
     }
 
     /** Returns whether the operator may change etcd's files meanwhile, and expects the change to take effect. */

@@ -79,7 +79,7 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
     // What must not be lost
 
     private Stream<Loss> otherCluster() {
-        String expected = goal.aim() == Aim.REPLACE ? goal.clusterId() : before.clusterId();
+        String expected = goal.aim().createsMember() ? goal.clusterId() : before.clusterId();
         return expected == null || after.clusterId() == null || expected.equals(after.clusterId())
                 ? Stream.empty()
                 : loss(Kind.CLUSTER_ID, name + " is in cluster " + after.clusterId() + ", not " + expected + ".");
@@ -131,7 +131,7 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
     /** The start gates have compared which members there are. A replacement promotes its own member on purpose. */
     private Stream<Loss> roles() {
         return after.members().stream()
-                .filter(member -> !(member.local() && goal.aim() == Aim.REPLACE))
+                .filter(member -> !(member.local() && goal.aim().createsMember()))
                 .filter(member -> before.members().stream()
                         .anyMatch(earlier -> earlier.id().equals(member.id()) && earlier.learner() != member.learner()))
                 .map(member -> new Loss(
@@ -250,7 +250,7 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
         EtcdVersion current = after.localVersion().orElse(null);
         long voters =
                 after.members().stream().filter(member -> !member.learner()).count();
-        boolean asked = goal.aim() == Aim.UPGRADE || goal.aim() == Aim.REPLACE || voters < MIN_VOTERS_TO_UPGRADE;
+        boolean asked = goal.aim() == Aim.UPGRADE || goal.aim().createsMember() || voters < MIN_VOTERS_TO_UPGRADE;
         if (earlier == null || current == null || asked || !earlier.isOlderThan(current.withoutPatch())) {
             return Stream.empty();
         }

@@ -26,7 +26,10 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         } else {
             notice = withWayBack(notice.withDetails(describeChanges()));
         }
-        return notice.withDetails(success.details()).withNext(startServices()).withNext(success.next());
+        // What follows a success, such as a join, is refused during an alarm.
+        return notice.withDetails(success.details())
+                .withNext(startServices())
+                .withNext(hasAlarm() ? List.of() : success.next());
     }
 
     /** Adds the stopped services to the notice of an operation that has failed for another reason. */
@@ -37,6 +40,10 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
     /** Returns whether the member itself has lost nothing, so that a second turn would gain nothing. */
     boolean hasOnlyServices() {
         return losses.stream().allMatch(loss -> loss.kind() == Loss.Kind.SERVICES);
+    }
+
+    private boolean hasAlarm() {
+        return losses.stream().anyMatch(loss -> loss.kind() == Loss.Kind.ALARM);
     }
 
     private List<String> describeChanges() {
@@ -70,7 +77,7 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         String undo = "To go back, undo " + (changes == 1 ? "that change" : "the change that is the cause")
                 + " wherever you have made it";
         // A restart needs the lock, which cannot be had during an alarm.
-        return losses.stream().anyMatch(loss -> loss.kind() == Loss.Kind.ALARM)
+        return hasAlarm()
                 ? notice.withDetail(undo + ".")
                         .withNext(NextStep.findCause().withPurpose("Once that is undone, to see what remains"))
                 : notice.withDetail(undo + ", and restart " + comparison.name() + " again.")

@@ -70,7 +70,7 @@ public final class MemberMeter implements Meter {
     public Measurement measureBefore(Aim aim) {
         ClusterView cluster = localEtcd.latestView();
         // Data that is about to be given up gets no further write, which would count as one that is lost.
-        boolean writes = cluster.isLocalMemberServing() && aim != Aim.REPLACE && aim != Aim.NONE;
+        boolean writes = cluster.isLocalMemberServing() && !aim.createsMember() && aim != Aim.NONE;
         return measure(
                 aim,
                 cluster,

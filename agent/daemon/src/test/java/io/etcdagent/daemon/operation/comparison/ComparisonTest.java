@@ -14,6 +14,7 @@ import io.etcdagent.daemon.operation.comparison.Probe.Kind;
 import io.etcdagent.daemon.operation.comparison.Probe.Outcome;
 import io.etcdagent.daemon.operation.preflight.MemberSetup;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -157,12 +158,15 @@ class ComparisonTest {
     }
 
     @Test
-    void losses_alarmsWereUnknown_countOnlyForNewMember() {
+    void losses_alarmsWereUnknown_countOnlyForNewData() {
         before.probes.clear();
         before.alarms = null;
         after.alarms = List.of(NOSPACE);
         after.set(Kind.WRITE, Outcome.REFUSED);
         goal = aimAt(Aim.START);
+        assertLosses();
+
+        goal = aimAt(Aim.REBUILD);
         assertLosses();
 
         goal = aimAt(Aim.REPLACE);
@@ -314,6 +318,14 @@ class ComparisonTest {
                         + " enable-grpc-gateway is false, and was not set."
                         + " To go back, undo that change wherever you have made it, and restart m1 again. Once that is undone: etcd-agentctl restart",
                 report());
+    }
+
+    @Test
+    void report_alarm_dropsStepsOfSuccess() {
+        after.alarms = List.of(NOSPACE);
+        Notice success = Notice.of("m1 was rebuilt.").withNext(NextStep.manual("Join the other hosts"));
+        LossReport report = new LossReport(compare(), compare().losses(), new UnitSpelling("etcd.service"));
+        assertEquals(List.of(NextStep.findCause()), report.replace(success).next());
     }
 
     @Test
