@@ -60,11 +60,11 @@ scenario_limits_printed_login_suffices() {
 create_printed_login() {
     local commands command
     output=$(api "$1" /v1/lock)
-    IFS=';' read -ra commands < <(grep -oE "run 'etcdctl [^']+" <<<"$output" | head -n 1 | cut -d "'" -f 2)
+    mapfile -t commands < <(grep -oE "'etcdctl [^']+" <<<"$output" | cut -c 2-)
     [ "${#commands[@]}" -gt 0 ] || fail "no command was printed: $output" || return 1
     for command in "${commands[@]}"; do
         log "$command"
-        # Separated by semicolons, they go on after one that finds its role or its user in place.
+        # An operator goes on after a command that finds its user in place.
         # shellcheck disable=SC2086 # split into arguments
         etcdctl_with_long_timeout host1 ${command#*etcdctl } >/dev/null
     done

@@ -42,7 +42,8 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
 
     /**
      * Returns the remedy for a denied call. It is always the role root, since a login with less would
-     * fail at the first backup. Commands are quoted because callers may append punctuation.
+     * fail at the first backup. Commands are quoted because callers may append punctuation, and one by one because a
+     * screen never wraps a command.
      *
      * @param errorText etcd's error message
      */
@@ -55,7 +56,7 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
         if (errorText.contains("user name is empty")) {
             return "Authentication is enabled, but the agent has no etcd user. Set ETCD_AGENT_ETCD_USER=" + DEFAULT_USER
                     + " and ETCD_AGENT_ETCD_PASSWORD_FILE in /etc/default/etcd-agent, and create the user with "
-                    + "'etcdctl user add " + DEFAULT_USER + "; " + grantRoot(DEFAULT_USER) + "'";
+                    + "'etcdctl user add " + DEFAULT_USER + "' and then " + grantRoot(DEFAULT_USER);
         }
         String user = user().orElse("USER");
         String need = switch (permission) {
@@ -64,12 +65,12 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
             case ROOT -> " needs the root role.";
         };
         // A login has proven that its user exists, whereas etcd takes any name from a certificate.
-        String addUser = login.isPresent() ? "" : "etcdctl user add " + user + " --no-password; ";
-        return "The agent's etcd user " + user + need + " To grant it, run '" + addUser + grantRoot(user) + "'";
+        String addUser = login.isPresent() ? "" : "'etcdctl user add " + user + " --no-password' and then ";
+        return "The agent's etcd user " + user + need + " To grant it, run " + addUser + grantRoot(user);
     }
 
     private static String grantRoot(String user) {
-        return "etcdctl user grant-role " + user + " root";
+        return "'etcdctl user grant-role " + user + " root'";
     }
 
     /** Returns the name of the agent's user in etcd, or empty if it has neither a login nor a certificate. */

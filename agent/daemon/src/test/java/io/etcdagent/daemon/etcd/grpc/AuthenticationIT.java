@@ -105,7 +105,7 @@ class AuthenticationIT {
     private static void runSuggestedCommands(EtcdProcess member, String message, String marker, List<String> options) {
         assertTrue(message.contains(marker), message);
         String commands = message.substring(message.indexOf(marker) + marker.length(), message.lastIndexOf('\''));
-        for (String command : commands.split("; ", -1)) {
+        for (String command : commands.split("' and then '", -1)) {
             if (command.startsWith("etcdctl ")) {
                 List<String> arguments =
                         new ArrayList<>(Arrays.asList(command.substring(8).split(" ", -1)));
@@ -256,7 +256,7 @@ class AuthenticationIT {
             renew(files, node, clock);
             try (TestConnections agent = TestConnections.tls(new ClientTls(files, clock::get), files.cert())) {
                 String message = assertDenied(agent.to(member)).getMessage();
-                assertTrue(message.contains("etcdctl user add node1 --no-password; "), message);
+                assertTrue(message.contains("'etcdctl user add node1 --no-password'"), message);
 
                 renew(files, root, clock);
                 agent.to(member).get(KEY, TIMEOUT);
