@@ -46,7 +46,7 @@ info:
     HEAD is supported wherever GET is. The request line and the headers are limited to 8 KiB each, the headers to 64
     fields, and the body to 64 KiB.
     A request that waits for etcd or the disk delays only those for the same route. One that is still queued when its
-    connection closes is not begun, so keep the connection open until the response arrives.
+    connection closes is not started, so keep the connection open until the response arrives.
     Over TLS, each certificate is limited to 32 connections and 8 concurrent streams, and all remote clients share
     a limit of two concurrent data reads. At the connection limit, the longest-idle connection is closed.
     A connection is also closed if no complete request arrives for a minute, if the client reads nothing for a minute,

@@ -76,7 +76,6 @@ final class AlarmPause {
         return cluster.alarms().stream()
                 .filter(Alarm::blocksWrites)
                 .findFirst()
-                .map(alarm -> Notice.of(cluster.label(alarm.member()) + " has raised the alarm " + alarm.kind()
-                        + ", so the whole cluster refuses writes."));
+                .map(alarm -> Notice.of(Alarm.describeRaised(cluster.label(alarm.member()), alarm.kind())));
     }
 }

@@ -58,7 +58,7 @@ public final class AuditLog {
     }
 
     void recordAbandoned(Request request) {
-        recordStream(request, "not begun, because the caller had disconnected");
+        recordStream(request, "not started, because the caller had disconnected");
     }
 
     /** Logs a request that could not be parsed, because it may have been a mutating request. */

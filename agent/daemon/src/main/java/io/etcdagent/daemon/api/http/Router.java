@@ -130,7 +130,7 @@ public final class Router {
                         && route.isSlow().test(request));
     }
 
-    /** Records that a request was not begun, because its caller had gone. */
+    /** Records that a request was not started, because its caller had gone. */
     void abandon(Request request) {
         if (!Method.GET.matches(request.method())) {
             audit.recordAbandoned(request);

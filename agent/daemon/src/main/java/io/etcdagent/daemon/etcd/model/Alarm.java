@@ -64,6 +64,11 @@ public record Alarm(MemberId member, String kind) {
         return KINDS.indexOf(kind) > 0;
     }
 
+    /** Returns a sentence about a new alarm that {@link #blocksWrites}. */
+    public static String describeRaised(String member, String kind) {
+        return member + " has raised the alarm " + kind + ", so the whole cluster refuses writes.";
+    }
+
     /** Returns the {@code AlarmType} value. */
     public int number() {
         return KINDS.contains(kind) ? KINDS.indexOf(kind) : Integer.parseInt(kind);

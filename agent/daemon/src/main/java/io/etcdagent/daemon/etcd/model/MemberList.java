@@ -44,11 +44,20 @@ public record MemberList(ClusterId clusterId, List<Member> members) {
 
     /** Returns whether the other voters are enough for a quorum if one stops, which takes three voters. */
     public boolean canSpareVoter() {
-        return voters().size() > quorum();
+        return canSpareOneOf(voters().size());
+    }
+
+    /** Returns whether that many voters keep a quorum without one of them. */
+    public static boolean canSpareOneOf(int voters) {
+        return voters > quorumOf(voters);
     }
 
     public int quorum() {
-        return voters().size() / 2 + 1;
+        return quorumOf(voters().size());
+    }
+
+    private static int quorumOf(int voters) {
+        return voters / 2 + 1;
     }
 
     /**

@@ -51,9 +51,6 @@ public final class ChangeTracker {
     /** How long an incident must last before a later change may be a repair. A stop for an edit takes less. */
     static final Duration ONSET = Duration.ofSeconds(10);
 
-    /** How many changes are described. More would not fit on a screen. */
-    private static final int MAX_DETAILS = 4;
-
     private static final String PEER_URLS = "initial-advertise-peer-urls";
 
     /** The state of the member. A reading is outdated when it changes. */
@@ -228,7 +225,7 @@ public final class ChangeTracker {
                 .withAction(undone ? RepairAction.START : RepairAction.NONE)
                 .withClues(new Finding.Clues(
                         items(changes),
-                        describe(changes),
+                        Change.describe(changes),
                         Optional.empty(),
                         undo.size() == 1 ? undo.get(0) : Optional.empty())));
     }
@@ -254,15 +251,5 @@ public final class ChangeTracker {
 
     private static List<ConfigItem> items(List<Change> changes) {
         return changes.stream().map(Change::item).distinct().toList();
-    }
-
-    private static List<String> describe(List<Change> changes) {
-        List<String> all = changes.stream().map(Change::description).distinct().toList();
-        List<String> details = new ArrayList<>(all.subList(0, Math.min(all.size(), MAX_DETAILS)));
-        if (all.size() > MAX_DETAILS) {
-            int omitted = all.size() - MAX_DETAILS;
-            details.add(omitted == 1 ? "There is 1 more change." : "There are " + omitted + " more changes.");
-        }
-        return details;
     }
 }

@@ -1,6 +1,8 @@
 package io.etcdagent.daemon.operation.comparison;
 
+import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.operation.comparison.Loss.Kind;
 import io.etcdagent.daemon.operation.comparison.Measurement.ActiveAlarm;
@@ -24,12 +26,9 @@ import org.jspecify.annotations.Nullable;
  */
 record Comparison(String name, Goal goal, Measurement before, Measurement after, List<String> stoppedServices) {
     /** Outlasts an election, and the restart of the next member of a cluster that cannot spare one. */
-    private static final Duration WRITE_PATIENCE = Duration.ofSeconds(30);
+    private static final Duration WRITE_GRACE_PERIOD = Duration.ofSeconds(30);
 
-    private static final Duration CONNECT_PATIENCE = Duration.ofSeconds(5);
-
-    /** An upgrade needs this many voters. A smaller cluster can get a new version only by a restart. */
-    private static final int MIN_VOTERS_TO_UPGRADE = 3;
+    private static final Duration CONNECT_GRACE_PERIOD = Duration.ofSeconds(5);
 
     /**
      * What the operator has asked for.
@@ -53,8 +52,8 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                         urls(Probe.Kind.METRICS_URL),
                         remoteClients(),
                         largeRequests(),
-                        watches(),
-                        jsonGateway(),
+                        lost(Probe.Kind.WATCH, Kind.API, "no longer serves a client that watches", WRITE_GRACE_PERIOD),
+                        lostApi(Probe.Kind.JSON_GATEWAY, "the JSON gateway, which Patroni needs"),
                         remoteHttp(),
                         metrics(),
                         v2Api(),
@@ -91,7 +90,7 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                 .map(write -> new Loss(
                         Kind.WRITES,
                         name + " accepts no writes: " + write.error() + ".",
-                        patience(write, WRITE_PATIENCE)));
+                        gracePeriod(write, WRITE_GRACE_PERIOD)));
     }
 
     /** A member that was down, or is new, had no write to compare with. Only an older cause excuses it. */
@@ -106,10 +105,7 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
 
     private Stream<Loss> newAlarms() {
         return findNewAlarms().stream()
-                .map(alarm -> new Loss(
-                        Kind.ALARM,
-                        alarm.member() + " has raised the alarm " + alarm.kind()
-                                + ", so the whole cluster refuses writes."));
+                .map(alarm -> new Loss(Kind.ALARM, Alarm.describeRaised(alarm.member(), alarm.kind())));
     }
 
     /** An alarm stops the writes of all members, so one more of the same kind loses nothing. */
@@ -160,7 +156,7 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                         name + " does not answer at "
                                 + (kind == Probe.Kind.METRICS_URL ? probe.url() : "one of its client URLs") + ": "
                                 + probe.error() + ".",
-                        patience(probe, CONNECT_PATIENCE)));
+                        gracePeriod(probe, CONNECT_GRACE_PERIOD)));
     }
 
     /** etcd's default URL works, but only for this host. It is what remains if the settings are no longer read. */
@@ -184,31 +180,15 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
     }
 
     private Stream<Loss> largeRequests() {
-        return findLost(Probe.Kind.LARGE_REQUEST)
-                .map(probe -> new Loss(
-                        Kind.WRITES,
-                        name + " refuses a transaction of " + FileSize.format(MemberMeter.LARGE_REQUEST_BYTES) + ": "
-                                + probe.error() + ".",
-                        patience(probe, WRITE_PATIENCE)));
-    }
-
-    private Stream<Loss> watches() {
-        return findLost(Probe.Kind.WATCH)
-                .map(probe -> new Loss(
-                        Kind.API,
-                        name + " no longer serves a client that watches: " + probe.error() + ".",
-                        patience(probe, WRITE_PATIENCE)));
+        String size = FileSize.format(MemberMeter.LARGE_REQUEST_BYTES);
+        return lost(Probe.Kind.LARGE_REQUEST, Kind.WRITES, "refuses a transaction of " + size, WRITE_GRACE_PERIOD);
     }
 
     /** Says nothing if a client URL is lost, which explains it. */
     private Stream<Loss> remoteHttp() {
-        return findLost(Probe.Kind.REMOTE_HTTP)
+        return after.probe(Probe.Kind.REMOTE_HTTP).stream()
                 .filter(probe -> urls(Probe.Kind.ADVERTISED_URL).findAny().isEmpty())
-                .map(probe -> new Loss(
-                        Kind.API,
-                        name + " no longer serves HTTP clients such as Patroni at " + probe.url() + ": " + probe.error()
-                                + ".",
-                        patience(probe, CONNECT_PATIENCE)));
+                .flatMap(probe -> lostApi(probe.kind(), "HTTP clients such as Patroni at " + probe.url()));
     }
 
     /** Another metrics URL is no loss, but none at all is. */
@@ -221,36 +201,32 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                 : Stream.empty();
     }
 
-    private Stream<Loss> jsonGateway() {
-        return findLost(Probe.Kind.JSON_GATEWAY)
-                .map(probe -> new Loss(
-                        Kind.API,
-                        name + " no longer serves the JSON gateway, which Patroni needs: " + probe.error() + ".",
-                        patience(probe, CONNECT_PATIENCE)));
-    }
-
     /** Overriding the preflight's finding about the v2 keys is the documented way to turn their API off. */
     private Stream<Loss> v2Api() {
         boolean asked = goal.preflightOverridden() && before.hasBlocker(PreflightFinding.Kind.V2_API_OFF.name());
-        return findLost(Probe.Kind.V2_API)
-                .filter(probe -> before.hasV2Data() && !asked)
-                .map(probe -> new Loss(
-                        Kind.API,
-                        name + " no longer serves the v2 API, which has keys: " + probe.error() + ".",
-                        patience(probe, CONNECT_PATIENCE)));
+        return before.hasV2Data() && !asked ? lostApi(Probe.Kind.V2_API, "the v2 API, which has keys") : Stream.empty();
     }
 
-    private Stream<Probe> findLost(Probe.Kind kind) {
-        return after.probe(kind).stream().filter(probe -> !probe.works() && before.works(kind));
+    private Stream<Loss> lostApi(Probe.Kind request, String api) {
+        return lost(request, Kind.API, "no longer serves " + api, CONNECT_GRACE_PERIOD);
+    }
+
+    /** Returns a loss if the request worked before, and no longer does. */
+    private Stream<Loss> lost(Probe.Kind request, Kind kind, String predicate, Duration withoutAnswer) {
+        return after.probe(request).stream()
+                .filter(probe -> !probe.works() && before.works(request))
+                .map(probe -> new Loss(
+                        kind, name + " " + predicate + ": " + probe.error() + ".", gracePeriod(probe, withoutAnswer)));
     }
 
     /** An older minor version is no loss: it is the way back, and etcd runs it only if the cluster allows that. */
     private Stream<Loss> minorVersion() {
         EtcdVersion earlier = before.localVersion().orElse(null);
         EtcdVersion current = after.localVersion().orElse(null);
-        long voters =
+        int voters = (int)
                 after.members().stream().filter(member -> !member.learner()).count();
-        boolean asked = goal.aim() == Aim.UPGRADE || goal.aim().createsMember() || voters < MIN_VOTERS_TO_UPGRADE;
+        // A cluster that cannot spare a voter has no upgrade, and gets a new version only by a restart.
+        boolean asked = goal.aim() == Aim.UPGRADE || goal.aim().createsMember() || !MemberList.canSpareOneOf(voters);
         if (earlier == null || current == null || asked || !earlier.isOlderThan(current.withoutPatch())) {
             return Stream.empty();
         }
@@ -282,7 +258,7 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                 .orElseGet(() -> new Loss(
                         Kind.TARGET_VERSION,
                         name + " was started, but does not report its version.",
-                        CONNECT_PATIENCE)));
+                        CONNECT_GRACE_PERIOD)));
     }
 
     /** A difference that has survived the restart is one in how the agent reads the unit, since systemd has just applied it. */
@@ -331,14 +307,14 @@ record Comparison(String name, Goal goal, Measurement before, Measurement after,
                 .map(blocker -> new Loss(
                         Kind.NEXT_START,
                         name + " runs, but with a problem that it did not have before. " + blocker.message(),
-                        CONNECT_PATIENCE));
+                        CONNECT_GRACE_PERIOD));
     }
 
     private static Stream<Loss> loss(Kind kind, String message) {
         return Stream.of(new Loss(kind, message));
     }
 
-    private static Duration patience(Probe probe, Duration withoutAnswer) {
+    private static Duration gracePeriod(Probe probe, Duration withoutAnswer) {
         return probe.outcome() == Outcome.NO_ANSWER ? withoutAnswer : Duration.ZERO;
     }
 }

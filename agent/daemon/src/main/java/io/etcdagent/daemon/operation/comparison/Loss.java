@@ -7,9 +7,9 @@ import java.time.Duration;
  * Something that worked before an operation and no longer does, or an aim that the operation has missed.
  *
  * @param message a sentence that states it
- * @param patience how long it must last to count
+ * @param gracePeriod how long it must last to count
  */
-record Loss(Kind kind, String message, Duration patience) {
+record Loss(Kind kind, String message, Duration gracePeriod) {
     /** The kinds, with the greatest harm first. Their names are part of the API. */
     enum Kind implements WireEnum {
         CLUSTER_ID,

@@ -14,9 +14,6 @@ import java.util.stream.Stream;
 
 /** Says what an operation has lost, what has changed, and the way back. Performs no I/O. */
 record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
-    /** More would not fit on a screen. */
-    private static final int MAX_CHANGES = 4;
-
     /** Returns the notice that takes the place of the operation's own. */
     Notice replace(Notice success) {
         Notice notice = Notice.of(losses.get(0).message())
@@ -24,7 +21,8 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         if (hasOnlyServices()) {
             notice = notice.withDetail(success.summary());
         } else {
-            notice = withWayBack(notice.withDetails(describeChanges()));
+            List<String> changes = MemberSetup.Change.describe(comparison.changes());
+            notice = withWayBack(notice.withDetails(changes), changes.size());
         }
         // What follows a success, such as a join, is refused during an alarm.
         return notice.withDetails(success.details())
@@ -46,19 +44,11 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         return losses.stream().anyMatch(loss -> loss.kind() == Loss.Kind.ALARM);
     }
 
-    private List<String> describeChanges() {
-        return comparison.changes().stream()
-                .map(MemberSetup.Change::description)
-                .distinct()
-                .limit(MAX_CHANGES)
-                .toList();
-    }
-
     /** The way back is also a sentence, because a rollout stores no steps. */
-    private Notice withWayBack(Notice notice) {
+    private Notice withWayBack(Notice notice, int changes) {
         NextStep restart = spelling.here("Once that is undone", Operate.RESTART);
         return switch (losses.get(0).kind()) {
-            case WRITES, ALARM, CLIENT_URL, API, SETTINGS_CHANGED, NEXT_START -> withUndo(notice, restart);
+            case WRITES, ALARM, CLIENT_URL, API, SETTINGS_CHANGED, NEXT_START -> withUndo(notice, changes, restart);
             case MINOR_VERSION -> withFormerVersion(notice, restart);
             case TARGET_VERSION -> withInstalledProgram(notice);
             case RELOAD_NEEDED ->
@@ -69,8 +59,7 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
         };
     }
 
-    private Notice withUndo(Notice notice, NextStep restart) {
-        int changes = describeChanges().size();
+    private Notice withUndo(Notice notice, int changes, NextStep restart) {
         if (changes == 0) {
             return notice.withNext(NextStep.findCause());
         }

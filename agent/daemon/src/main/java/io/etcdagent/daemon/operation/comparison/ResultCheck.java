@@ -12,6 +12,7 @@ import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.comparison.Comparison.Goal;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -84,18 +85,24 @@ public final class ResultCheck {
         return Aim.of(kind).isPresent();
     }
 
-    /** Records what works, just before the member is touched. What an earlier operation of the maintenance found stays. */
-    public void recordBefore(OperationRequest request) {
+    /**
+     * Records what works, just before the member is touched. What an earlier operation of the maintenance found stays.
+     *
+     * @param unfinished the checkpoint of that earlier operation. If its measurement is missing, it still has the aim
+     */
+    public void recordBefore(OperationRequest request, Optional<OperationCheckpoint> unfinished) {
         services.remember();
         if (before == null) {
-            Aim aim = Aim.of(request.kind()).orElseThrow();
+            Optional<OperationCheckpoint> upgrade = unfinished.filter(
+                    stop -> request.kind() == OperationKind.START && stop.kind() == OperationKind.STOP_FOR_UPGRADE);
+            Aim aim = upgrade.isPresent() ? Aim.UPGRADE : Aim.of(request.kind()).orElseThrow();
             boolean overridden = GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()))
                     .contains(GateId.PREFLIGHT);
             // A host that changes its cluster owes nothing to the clients of the former one.
             boolean sameService = request.kind() != OperationKind.JOIN && request.kind() != OperationKind.LEAVE;
             before = new Before(
                     aim,
-                    request.targetVersion(),
+                    upgrade.map(OperationCheckpoint::subject).orElse(request.targetVersion()),
                     overridden,
                     sameService ? meter.measureBefore(aim) : Measurement.UNKNOWN);
             save();
@@ -168,7 +175,7 @@ public final class ResultCheck {
                 first.preflightOverridden());
     }
 
-    /** Measures until nothing is lost, or a loss has outlasted its patience. */
+    /** Measures until nothing is lost, or a loss has outlasted its grace period. */
     private Comparison compare(Goal goal, Measurement first, List<String> stoppedServices, OperationEvents events)
             throws InterruptedException {
         String name = events.view().memberName();
@@ -184,7 +191,7 @@ public final class ResultCheck {
             List<Loss> losses = comparison.losses().stream()
                     .filter(loss -> loss.kind() != Loss.Kind.SERVICES)
                     .toList();
-            if (losses.stream().allMatch(loss -> loss.patience().compareTo(elapsed) <= 0)) {
+            if (losses.stream().allMatch(loss -> loss.gracePeriod().compareTo(elapsed) <= 0)) {
                 return comparison;
             }
             events.reportMinor("checking that everything still works");

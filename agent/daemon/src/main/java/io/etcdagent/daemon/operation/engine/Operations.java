@@ -655,7 +655,8 @@ public final class Operations implements AutoCloseable {
             // A resumed operation has touched the member already.
             if (isCompared(request) && !operation.run.checkpoint().isCommittedMembershipChange()) {
                 forgetMeasurementIfIdle();
-                operation.run.onFirstChange(() -> resultCheck.recordBefore(request));
+                operation.run.onFirstChange(
+                        () -> resultCheck.recordBefore(request, operation.run.findUnfinishedPredecessor()));
             }
             return operation.execute();
         } catch (RuntimeException e) {

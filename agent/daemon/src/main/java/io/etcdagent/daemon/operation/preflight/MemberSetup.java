@@ -77,8 +77,23 @@ public record MemberSetup(String salt, String etcdVersion, Map<String, Part> par
      * @param undo an instruction in lowercase, unless it takes the former content
      */
     public record Change(ConfigItem item, String description, Optional<String> undo) {
+        /** How many changes are described. More would not fit on a screen. */
+        private static final int MAX_DESCRIBED = 4;
+
         private Change(ConfigItem item, String description) {
             this(item, description, Optional.empty());
+        }
+
+        /** Returns a sentence for each of the first changes, and one that counts the others. */
+        public static List<String> describe(List<Change> changes) {
+            List<String> all =
+                    changes.stream().map(Change::description).distinct().toList();
+            List<String> details = new ArrayList<>(all.subList(0, Math.min(all.size(), MAX_DESCRIBED)));
+            if (all.size() > MAX_DESCRIBED) {
+                int omitted = all.size() - MAX_DESCRIBED;
+                details.add(omitted == 1 ? "There is 1 more change." : "There are " + omitted + " more changes.");
+            }
+            return details;
         }
     }
 

@@ -123,10 +123,10 @@ class ComparisonTest {
         before.hasV2Data = true;
         after.set(kind, Outcome.REFUSED);
         assertEquals(1, compare().losses().size());
-        assertEquals(Duration.ZERO, compare().losses().get(0).patience());
+        assertEquals(Duration.ZERO, compare().losses().get(0).gracePeriod());
 
         after.set(kind, Outcome.NO_ANSWER);
-        assertFalse(compare().losses().get(0).patience().isZero());
+        assertFalse(compare().losses().get(0).gracePeriod().isZero());
     }
 
     @ParameterizedTest

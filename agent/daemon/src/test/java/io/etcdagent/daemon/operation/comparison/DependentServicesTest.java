@@ -80,7 +80,7 @@ class DependentServicesTest {
 
     private static void begin(ResultCheck check) {
         check.forget();
-        check.recordBefore(OperationRequest.of(OperationKind.STOP));
+        check.recordBefore(OperationRequest.of(OperationKind.STOP), Optional.empty());
     }
 
     private OperationResult verifyAfter(LongFunction<List<Dependent>> later) throws InterruptedException {
@@ -96,7 +96,7 @@ class DependentServicesTest {
         etcd = ActiveState.INACTIVE;
         services = second -> List.of(B);
         assertEquals(DONE, load().verify(DONE, true, Optional.empty(), events));
-        load().recordBefore(OperationRequest.of(OperationKind.START));
+        load().recordBefore(OperationRequest.of(OperationKind.START), Optional.empty());
         etcd = ActiveState.ACTIVE;
 
         ResultCheck check = load();
