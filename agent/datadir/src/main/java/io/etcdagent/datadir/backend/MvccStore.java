@@ -83,7 +83,16 @@ public final class MvccStore {
      *
      * @param corruptions the corrupt parts that were skipped
      */
-    public record QueryResult<T>(T value, CorruptionCollector corruptions) {}
+    public record QueryResult<T>(T value, CorruptionCollector corruptions) {
+
+        /** Returns the value, unless a part of the file was skipped. */
+        public T requireIntact() throws CorruptionException {
+            if (corruptions.count() > 0) {
+                throw new CorruptionException(corruptions.retained().get(0));
+            }
+            return value;
+        }
+    }
 
     /**
      * Runs a query against a single commit of a file.
@@ -181,6 +190,11 @@ public final class MvccStore {
             users.add(new StoredUser(key.toStringUtf8(), user.text(2), user.texts(3)));
         });
         return users;
+    }
+
+    /** Returns each role's authpb.Role by its name. */
+    public Map<String, ByteString> roles() throws IOException, CorruptionException {
+        return readBucket("authRoles");
     }
 
     /** Returns the cluster version, or empty if it has not been decided yet. */
@@ -647,6 +661,34 @@ public final class MvccStore {
         };
     }
 
+    /** Receives a change, with its key and its value as the bucket stores them. */
+    @FunctionalInterface
+    interface StoredChangeVisitor {
+        void visit(Change change, ByteString entryKey, ByteString entryValue);
+    }
+
+    /** Visits all changes up to a revision, newest first. */
+    void forEachChangeBackward(long revision, StoredChangeVisitor visitor) throws IOException, CorruptionException {
+        BoltFile.EntryVisitor reader = (key, value) -> {
+            if (mainRevision(key) <= revision && !isRevisionBump(key, value)) {
+                visitor.visit(parseChange(key, value), key, value);
+            }
+        };
+        file.walk("key", BoltFile.Order.DESCENDING, (page, index) -> page.visit(index, reader), corruptions);
+    }
+
+    /** Receives a lease without its keys, with its leasepb.Lease and the position of that in the file. */
+    @FunctionalInterface
+    interface StoredLeaseVisitor {
+        void visit(Lease lease, ByteString stored, long offset) throws IOException;
+    }
+
+    void forEachLease(StoredLeaseVisitor visitor) throws IOException, CorruptionException {
+        BoltFile.ElementVisitor reader = (page, index) -> page.visit(
+                index, (key, value) -> visitor.visit(parseLease(key, value), value, page.valueOffset(index)));
+        file.walk("lease", BoltFile.Order.ASCENDING, reader, corruptions);
+    }
+
     /** Visits all changes up to a revision, oldest first. */
     private void forEachChange(long revision, Consumer<Change> visitor) throws IOException, CorruptionException {
         walk("key", (key, value) -> {
@@ -691,9 +733,9 @@ public final class MvccStore {
     }
 
     /** The latest compaction. etcd rejects reads of older revisions as soon as a compaction is scheduled. */
-    private record Compaction(long revision, long finishedRevision) {}
+    record Compaction(long revision, long finishedRevision) {}
 
-    private Compaction readCompaction() throws IOException, CorruptionException {
+    Compaction readCompaction() throws IOException, CorruptionException {
         AtomicLong scheduledRevision = new AtomicLong();
         AtomicLong finishedRevision = new AtomicLong();
         walk("meta", (key, value) -> {

@@ -12,10 +12,13 @@ import java.io.InputStream;
 import java.nio.channels.Channels;
 import java.nio.file.Path;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.function.Predicate;
+import java.util.SortedSet;
+import java.util.TreeSet;
+import java.util.function.Consumer;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -23,11 +26,14 @@ import java.util.regex.Pattern;
  * The v2 API data that a member would load at its next start. etcd 3.6 refuses to start if it finds v2 keys or v2
  * requests (see {@code IsMetaStoreOnly} and {@code v2ToV3Request} in etcd).
  *
- * @param hasKeys whether the latest snapshot, with the WAL after it, leaves v2 keys, directories, users or roles
+ * @param keys the sorted top-level keys and directories that the latest snapshot leaves, with the WAL after it. Users and
+ *     roles count as one, with the name {@link #AUTH_DATA}. Not all are listed if there are more than a thousand
  * @param hasRequests whether the WAL has v2 requests after that snapshot. Quorum reads are also written to the WAL,
  *     including every {@code /health} request in etcd 3.4
  */
-public record V2Data(boolean hasKeys, boolean hasRequests) {
+public record V2Data(List<String> keys, boolean hasRequests) {
+
+    private static final String AUTH_DATA = "users and roles";
 
     private static final JsonStream JSON = JsonStream.builder().build();
 
@@ -62,9 +68,20 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
         }
         requests.changes.values().removeIf(change -> change.index() <= summary.startIndex());
         Optional<Path> snapshot = summary.startSnapshot().map(files.snap()::resolve);
-        boolean hasKeys = requests.changes.values().stream().anyMatch(Change::remains)
-                || (snapshot.isPresent() && readHasKeys(snapshot.get(), requests.changes.keySet()));
-        return new V2Data(hasKeys, requests.lastIndex > summary.startIndex());
+        SortedSet<String> keys = new TreeSet<>();
+        requests.changes.forEach((name, change) -> {
+            if (change.remains()) {
+                keys.add("/" + name);
+            }
+        });
+        if (snapshot.isPresent()) {
+            readKeys(snapshot.get(), requests.changes.keySet(), keys);
+        }
+        return new V2Data(List.copyOf(keys), requests.lastIndex > summary.startIndex());
+    }
+
+    public boolean hasKeys() {
+        return !keys.isEmpty();
     }
 
     /** The last request for a top-level key or directory, and whether that exists afterward and does not expire. */
@@ -113,8 +130,8 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
         }
     }
 
-    /** Checks the v2 store, except for the deleted names. Streams the store because it can be larger than the heap. */
-    private static boolean readHasKeys(Path snapshot, Set<String> deleted) throws IOException {
+    /** Adds the names that the WAL has not changed since. Streams the store, because it can be larger than the heap. */
+    private static void readKeys(Path snapshot, Set<String> changed, Set<String> keys) throws IOException {
         try (InputStream bytes = new BufferedInputStream(Channels.newInputStream(MemberFiles.open(snapshot)))) {
             for (int i = 0; i < SNAPSHOT_HEADER_VARINTS; i++) {
                 CodedInputStream.readRawVarint32(bytes.read(), bytes);
@@ -124,11 +141,25 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
                 if (!reader.hasNextField() || !reader.nextField().equals("Root")) {
                     throw new IOException(snapshot + " does not contain a v2 store");
                 }
-                return anyChild(reader, name -> switch (name) {
-                    case MEMBERSHIP_DIRECTORY -> skip(reader);
-                    // Ignore empty user and role directories, because they cannot be deleted.
-                    case AUTH_DIRECTORY -> anyChild(reader, directory -> anyChild(reader, entry -> true));
-                    default -> anyChild(reader, key -> !deleted.contains(key) || skip(reader));
+                forEachChild(reader, name -> {
+                    switch (name) {
+                        case MEMBERSHIP_DIRECTORY -> reader.skipValue();
+                        // Ignore empty user and role directories, because they cannot be deleted.
+                        case AUTH_DIRECTORY ->
+                            forEachChild(
+                                    reader,
+                                    directory -> forEachChild(reader, entry -> {
+                                        keys.add(AUTH_DATA);
+                                        reader.skipValue();
+                                    }));
+                        default ->
+                            forEachChild(reader, key -> {
+                                if (!changed.contains(key) && keys.size() < MAX_NAMES) {
+                                    keys.add("/" + key);
+                                }
+                                reader.skipValue();
+                            });
+                    }
                 });
             }
         } catch (JsonException | IndexOutOfBoundsException | IllegalArgumentException e) {
@@ -137,11 +168,11 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
     }
 
     /**
-     * Reads a node until one of its children matches. Like etcd, ignores hidden children.
+     * Reads a node. Like etcd, ignores hidden children.
      *
-     * @param matches receives the name of a child, and must consume the child unless it matches
+     * @param visitor receives the name of a child, and must consume the child
      */
-    private static boolean anyChild(JsonReader reader, Predicate<String> matches) {
+    private static void forEachChild(JsonReader reader, Consumer<String> visitor) {
         reader.beginObject();
         while (reader.hasNextField()) {
             if (!reader.nextField().equals("Children")) {
@@ -150,19 +181,15 @@ public record V2Data(boolean hasKeys, boolean hasRequests) {
                 reader.beginObject();
                 while (reader.hasNextField()) {
                     String name = reader.nextField();
-                    if (name.startsWith("_") ? skip(reader) : matches.test(name)) {
-                        return true;
+                    if (name.startsWith("_")) {
+                        reader.skipValue();
+                    } else {
+                        visitor.accept(name);
                     }
                 }
                 reader.endObject();
             }
         }
         reader.endObject();
-        return false;
-    }
-
-    private static boolean skip(JsonReader reader) {
-        reader.skipValue();
-        return false;
     }
 }

@@ -41,7 +41,7 @@ class UsageCounterTest {
     }
 
     private void assertCounted(long compactedRevision) throws Exception {
-        UsageCounter.Entries entries = visitor -> {
+        CurrentEntries.Entries<Entry> entries = visitor -> {
             passes++;
             newestFirst.forEach(visitor);
         };

@@ -81,6 +81,12 @@ public final class StoreWriter {
         return this;
     }
 
+    /** Marks a compaction as begun. */
+    public StoreWriter scheduleCompaction(long compactRevision) {
+        meta.add(Entry.of("scheduledCompactRev".getBytes(StandardCharsets.UTF_8), revisionKey(compactRevision, "")));
+        return this;
+    }
+
     /** Returns the content of the file. */
     public byte[] write() {
         meta.add(Entry.of(

@@ -25,8 +25,8 @@ import org.junit.jupiter.params.provider.CsvSource;
 
 final class V2DataTest {
 
-    private static final V2Data NONE = new V2Data(false, false);
-    private static final V2Data REQUESTS = new V2Data(false, true);
+    private static final Found NONE = new Found(false, false);
+    private static final Found REQUESTS = new Found(false, true);
 
     private final MemberFiles files;
     private final WalWriter wal;
@@ -36,10 +36,13 @@ final class V2DataTest {
         wal = new WalWriter(files.wal());
     }
 
-    private V2Data read(long commitIndex) throws IOException {
+    private Found read(long commitIndex) throws IOException {
         wal.state(1, 0, commitIndex).save(0);
-        return V2Data.read(files, LockTable.system(), () -> {});
+        V2Data data = V2Data.read(files, LockTable.system(), () -> {});
+        return new Found(data.hasKeys(), data.hasRequests());
     }
+
+    private record Found(boolean hasKeys, boolean hasRequests) {}
 
     private static byte[] utf8(String text) {
         return text.getBytes(StandardCharsets.UTF_8);
@@ -102,7 +105,7 @@ final class V2DataTest {
     void clientRequest_isFound(String method, String path, boolean wrapped, boolean leavesKey) throws IOException {
         wal.entry(1, 1, wrapped ? bytes(2, request(method, path)) : request(method, path));
 
-        assertEquals(new V2Data(leavesKey, true), read(1));
+        assertEquals(new Found(leavesKey, true), read(1));
     }
 
     @ParameterizedTest
@@ -110,7 +113,7 @@ final class V2DataTest {
     void keyInWal_remainsUntilItsDirectoryIsDeleted(String deleted, boolean remains) throws IOException {
         wal.entry(1, 1, request("PUT", "/1/service/leader")).entry(2, 1, request("DELETE", deleted));
 
-        assertEquals(new V2Data(remains, true), read(2));
+        assertEquals(new Found(remains, true), read(2));
     }
 
     @ParameterizedTest
@@ -118,7 +121,7 @@ final class V2DataTest {
     void expiringKey_leavesOnlyItsDirectory(String path, boolean remains) throws IOException {
         wal.entry(1, 1, message(request("PUT", path), varint(9, 1_000_000)));
 
-        assertEquals(new V2Data(remains, true), read(1));
+        assertEquals(new Found(remains, true), read(1));
     }
 
     @Test
@@ -127,7 +130,7 @@ final class V2DataTest {
         snapshot(1, "0/version 1/a/key 1/b");
 
         wal.entry(2, 1, request("DELETE", "/1/a"));
-        assertEquals(new V2Data(true, true), read(2));
+        assertEquals(new Found(true, true), read(2));
 
         wal.entry(3, 1, request("DELETE", "/1/b"));
         assertEquals(REQUESTS, read(3));
@@ -140,7 +143,7 @@ final class V2DataTest {
         wal.entry(1, 1, request(method, "/1/a"));
         snapshot(1, "0/version " + keys);
 
-        assertEquals(new V2Data(expected, false), read(1));
+        assertEquals(new Found(expected, false), read(1));
     }
 
     @Test
@@ -166,7 +169,7 @@ final class V2DataTest {
         wal.put(1, 1, "key");
         snapshot(1, keys);
 
-        assertEquals(new V2Data(expected, false), read(1));
+        assertEquals(new Found(expected, false), read(1));
     }
 
     @Test
