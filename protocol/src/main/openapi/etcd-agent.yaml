@@ -564,9 +564,10 @@ paths:
       x-role: operate
       summary: Create a backup on this node, or verify the existing backups
       description: |
-        Returns immediately. Poll `task` for the result. If the same kind of task is already running, that task is
-        returned. If the other kind is running, the request fails with conflict (409). Does not require a quorum. Takes
-        no query parameters.
+        Returns immediately. Poll `task` for the result; after a later request, it is in `earlierTasks`. A backup waits for
+        one that has begun, so that it has the caller's writes. A request shares a verification that runs, or a backup that
+        waits. If the other kind of task is unfinished, it fails with conflict (409). Does not require a quorum. Takes no
+        query parameters.
       requestBody:
         required: true
         content:
@@ -581,6 +582,33 @@ paths:
           content:
             application/json:
               schema: { $ref: "#/components/schemas/BackupsView" }
+        default: { $ref: "#/components/responses/Problem" }
+
+  /v1/restore-preview:
+    get:
+      operationId: restorePreview
+      x-role: inspect
+      summary: Say what a restore or a rebuild would do to the keys
+      description: |
+        Compares the backup with the newest data that this host can read, for at most a minute. Newlines precede the
+        document meanwhile. Changes nothing, and does not require a quorum.
+      parameters:
+        - name: backup
+          in: query
+          example: etcd-20261123T030000Z-r41.db
+          description: As in the request of the restore. Absent for a rebuild.
+          schema: { type: string }
+        - name: requestId
+          in: query
+          example: 0a1b2c3d
+          description: That of an uploaded file.
+          schema: { type: string }
+      responses:
+        "200":
+          description: The preview.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/RestorePreview" }
         default: { $ref: "#/components/responses/Problem" }
 
   /v1/uploads/{id}:
@@ -741,7 +769,8 @@ paths:
       summary: Download a point-in-time snapshot of a member's database
       description: |
         The body is the database file followed by its 32-byte SHA-256, and Content-Length covers both. An interrupted
-        download cannot be resumed, because no two snapshots are identical. Does not require a quorum.
+        download cannot be resumed, because no two snapshots are identical. Does not require a quorum. The agent does not
+        verify it; `etcd-agentctl snapshot` does that with a second snapshot, of another member.
       parameters:
         - name: member
           in: query
@@ -751,6 +780,10 @@ paths:
       responses:
         "200":
           description: The snapshot.
+          headers:
+            Confirmed-Revision:
+              description: The revision of a linearizable read on that member just before. Absent if it has failed.
+              schema: { type: integer, format: int64 }
           content:
             application/octet-stream:
               schema: { type: string, format: binary }
@@ -1529,10 +1562,11 @@ components:
       additionalProperties: false
       properties:
         verify: { type: boolean, default: false, description: Verify the existing backups instead of creating one. }
+        beforeUpgradeTo: { type: string, description: "The version of etcd that the caller is about to install, for the list of backups." }
 
     BackupsView:
       type: object
-      required: [directory, backups]
+      required: [directory, backups, voters]
       properties:
         directory: { type: string, description: The backup directory on this node. }
         intervalSeconds: { type: integer, format: int64, description: The backup interval. Absent if no backups are scheduled. }
@@ -1546,7 +1580,62 @@ components:
         task:
           $ref: "#/components/schemas/BackupTask"
           description: The most recently requested task since the agent started.
+        earlierTasks:
+          type: array
+          description: The few tasks before that one, latest first. One of them may still be running.
+          items: { $ref: "#/components/schemas/BackupTask" }
         error: { type: string, description: "The error that prevents this node from creating or exporting backups, if any." }
+        sources:
+          type: array
+          description: The members that a copy can be taken from and compared with, best first.
+          items: { $ref: "#/components/schemas/BackupSource" }
+        voters: { type: integer, format: int32, description: "The number of voters, or 0 if it is unknown." }
+
+    BackupSource:
+      description: A voter that serves, and is not known to have bad data.
+      type: object
+      required: [id, name]
+      properties:
+        id: { type: string }
+        name: { type: string }
+
+    BackupReason:
+      description: Why a backup was taken.
+      type: string
+      x-extensible-enum: [schedule, request, upgrade]
+
+    RestorePreview:
+      type: object
+      required: [shortLeases, v2Keys]
+      properties:
+        changes:
+          type: array
+          description: The few prefixes with the most changes, and one row for all others. Absent unless a backup was compared.
+          items: { $ref: "#/components/schemas/PrefixChanges" }
+        access:
+          $ref: "#/components/schemas/AccessChange"
+          description: Absent if it is the same or unknown.
+        notCompared: { type: string, description: Why the backup could not be compared with the present data. }
+        shortLeases: { type: integer, format: int32, description: How many leases of the backup a restore ends. Their keys count as absent from the backup. }
+        v2Keys:
+          type: array
+          description: The top-level keys and directories of this member's v2 store, all of which are lost.
+          items: { type: string }
+
+    AccessChange:
+      description: What a restore does to etcd's authentication.
+      type: string
+      x-extensible-enum: [turned-off, turned-on, other-users-or-roles]
+
+    PrefixChanges:
+      description: How many keys of a prefix would differ from the present ones.
+      type: object
+      required: [vanish, comeBack, change]
+      properties:
+        prefix: { type: string, description: The key itself if there is only one. Absent for all other prefixes. }
+        vanish: { type: integer, format: int64 }
+        comeBack: { type: integer, format: int64 }
+        change: { type: integer, format: int64 }
 
     LatestBackup:
       description: The latest valid backup of the cluster, which may be on another host. memberId and memberName are empty if they are unknown.
@@ -1562,24 +1651,35 @@ components:
     BackupView:
       description: A backup on this node.
       type: object
-      required: [file, startedAt, revision, bytes, corrupt]
+      required: [file, startedAt, revision, bytes, corrupt, copied, rehearsed]
       properties:
         file: { type: string }
         startedAt: { type: string, format: date-time }
         revision: { type: integer, format: int64, description: The latest revision in the backup. }
         bytes: { type: integer, format: int64 }
-        corrupt: { type: boolean, description: Whether a later verification found the backup to be corrupt. }
+        corrupt: { type: boolean, description: Whether the backup was found to be corrupt. }
+        reason:
+          $ref: "#/components/schemas/BackupReason"
+          description: Absent if this agent has no note of it.
+        beforeUpgradeTo: { type: string, description: "The version, if the reason is an upgrade." }
+        verified: { type: boolean, description: "Absent if this agent has no note of it, and its name does not deny it." }
+        copied: { type: boolean, description: Whether all hooks but the rehearsal have succeeded since it was taken. False if there are none. }
+        rehearsed: { type: boolean, description: Whether the rehearsal has restored it. }
 
     BackupTask:
       type: object
-      required: [id, state, message]
+      required: [id, state, message, verified]
       properties:
         id: { type: string }
         state:
           $ref: "#/components/schemas/OperationState"
           description: One of running, succeeded or failed.
         message: { type: string, description: "The progress while the task is running, and then its result." }
-        file: { type: string, description: "The name of the backup, once it has been created and verified." }
+        file: { type: string, description: "The name of the backup, once it has succeeded." }
+        verified: { type: boolean, description: "Whether that backup is verified. Without a quorum, one succeeds that is not." }
+        notice:
+          $ref: "#/components/schemas/Notice"
+          description: The message in its parts, once the task has ended.
 
     AlarmsView:
       type: object
@@ -2081,8 +2181,9 @@ components:
     SavedSnapshot:
       description: The JSON output of etcd-agentctl after saving a snapshot.
       type: object
-      required: [file, bytes, sha256]
+      required: [file, bytes, sha256, verified]
       properties:
         file: { type: string }
         bytes: { type: integer, format: int64 }
         sha256: { type: string }
+        verified: { type: boolean, description: False if the cluster had no quorum. }

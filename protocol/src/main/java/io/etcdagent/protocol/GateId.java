@@ -129,7 +129,7 @@ public enum GateId implements WireEnum {
     UPGRADE_PATH,
     UPGRADE_CHECKED,
     SETTINGS_SUPPORTED,
-    NO_V2_DATA,
+    NO_V2_DATA("etcd has no keys of the v2 API. No backup has them, and a new cluster starts without them.", REBUILD),
     STORED_MEMBERS;
 
     private final String description;

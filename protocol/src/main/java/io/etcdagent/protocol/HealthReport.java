@@ -37,6 +37,11 @@ public record HealthReport(
         @Nullable LastIncident lastIncident)
         implements HealthReportBuilder.With {
 
+    /** Returns whether etcd has keys in its v2 store, whether or not it serves them. */
+    public boolean warnsOfV2Keys() {
+        return reasons.stream().anyMatch(reason -> reason.is(DiagnosisId.V2_DATA) || reason.is(DiagnosisId.V2_API_OFF));
+    }
+
     /** Creates a report without reasons, checks or next steps, whose verdict is the worse of the cluster's and the node's. */
     public HealthReport(
             ClusterHealth cluster,

@@ -30,6 +30,7 @@ public final class Routes {
 
     public static final String BACKUPS = "/v1/backups";
     public static final String UPLOADS = "/v1/uploads";
+    public static final String RESTORE_PREVIEW = "/v1/restore-preview";
 
     /** The default Prometheus scrape path. */
     public static final String METRICS = "/metrics";
@@ -44,6 +45,9 @@ public final class Routes {
 
     /** The header in which a local client names the user who has run it through sudo. It is shown, and grants nothing. */
     public static final String SUDO_USER = "Sudo-User";
+
+    /** The header of a snapshot with the revision of a linearizable read on its member just before, if that has worked. */
+    public static final String CONFIRMED_REVISION = "Confirmed-Revision";
 
     /** The names that {@link #SUDO_USER} can have, including those of directory services. */
     public static final Pattern USER_NAME = Pattern.compile("[\\w.@$\\\\-]{1,64}");

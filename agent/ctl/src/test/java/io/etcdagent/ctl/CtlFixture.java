@@ -6,6 +6,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.ctl.core.AgentOptions;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.terminal.Terminal;
+import io.etcdagent.protocol.RestorePreview;
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.Script;
 import io.etcdagent.protocol.text.Paragraph;
@@ -57,7 +59,8 @@ public abstract class CtlFixture {
 
     /** Starts an agent that sends the responses in order, and then repeats the last one. */
     protected FakeAgent startAgent(Script... responses) throws IOException {
-        FakeAgent agent = new FakeAgent(socket(), responses);
+        FakeAgent agent =
+                new FakeAgent(socket(), responses).always(Routes.RESTORE_PREVIEW, FakeAgent.json(RestorePreview.NONE));
         agents.add(agent);
         return agent;
     }

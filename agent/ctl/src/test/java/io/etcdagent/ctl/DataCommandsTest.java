@@ -80,7 +80,8 @@ final class DataCommandsTest extends CtlFixture {
         Files.write(directory.resolve(name), new StoreWriter().put("/a", "old").write());
         assertEquals(2, assertErrContains(name + " does not exist", ctl("get", "/a", "--file", name)));
 
-        startAgent(FakeAgent.json(new BackupsView(directory.toString(), null, null, List.of(), null, null)));
+        startAgent(FakeAgent.json(
+                new BackupsView(directory.toString(), null, null, List.of(), null, null, null, null, 0)));
 
         assertEquals("old", ctl("get", "/a", "--raw", "--file", name).out());
     }

@@ -16,7 +16,6 @@ import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.AlarmsView.AlarmView;
 import io.etcdagent.protocol.BackupsView;
-import io.etcdagent.protocol.BackupsView.BackupTask;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -32,7 +31,6 @@ import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Verdict;
@@ -305,8 +303,11 @@ final class InspectCommandsTest extends CtlFixture {
                         new LatestBackup("1f", "etcd-1", "host1", "a.db", 7_500),
                         List.of(),
                         null,
-                        "The disk is full.")),
-                json(new BackupsView("/b", 21_600L, null, List.of(), null, null)));
+                        null,
+                        "The disk is full.",
+                        null,
+                        0)),
+                json(new BackupsView("/b", 21_600L, null, List.of(), null, null, null, null, 0)));
 
         assertEquals("""
                 Latest backup of the cluster: a.db on host1, 2h05m old
@@ -315,28 +316,5 @@ final class InspectCommandsTest extends CtlFixture {
                 Warning: The disk is full.
                 """, ctl("backup").out());
         assertOutContains("No backup of the cluster has been recorded.", ctl("backup"));
-    }
-
-    @Test
-    void backupVerify_failed_suggestsNewBackup() throws IOException {
-        startAgent(json(new BackupsView(
-                "/b",
-                null,
-                null,
-                List.of(),
-                new BackupTask("1", OperationState.FAILED, "a.db is corrupt.", null),
-                null)));
-
-        assertEquals(1, assertOutContains("etcd-agentctl backup now", ctl("backup", "verify")));
-    }
-
-    @Test
-    void backupNow_agentRestarted_reportsUnknownResult() throws IOException {
-        startAgent(
-                json(new BackupsView(
-                        "/b", null, null, List.of(), new BackupTask("1", OperationState.RUNNING, "", null), null)),
-                json(new BackupsView("/b", null, null, List.of(), null, null)));
-
-        assertEquals(1, assertErrContains("Result unknown", ctl("backup", "now")));
     }
 }

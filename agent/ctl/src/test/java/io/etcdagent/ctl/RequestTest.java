@@ -9,6 +9,7 @@ import static org.junit.jupiter.params.provider.Arguments.arguments;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.AcceptRollbackRequest;
 import io.etcdagent.protocol.BackupRequest;
+import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.OperationKind;
@@ -20,6 +21,7 @@ import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.client.FakeAgent;
 import io.etcdagent.protocol.client.FakeAgent.RecordedRequest;
@@ -108,14 +110,15 @@ final class RequestTest extends CtlFixture {
                 arguments("unlock op-8 --force --reason test", new UnlockRequest("op-8", "test", true)),
                 arguments("reboot-lock guard --job restart", new GuardRequest(GuardRequest.Job.RESTART, false)),
                 arguments("reboot-lock guard --job reboot --no-wait", new GuardRequest(GuardRequest.Job.REBOOT, true)),
-                arguments("backup now", new BackupRequest(false)),
-                arguments("backup verify", new BackupRequest(true)));
+                arguments("backup now", BackupRequest.CREATE),
+                arguments("backup verify", BackupRequest.VERIFY));
     }
 
     @ParameterizedTest
     @MethodSource("requestBodies")
     void options_areSentInRequestBody(String commandLine, Record expected) throws IOException {
-        FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
+        FakeAgent agent = startAgent(ResponseFixtures.REFUSAL)
+                .always(Routes.HEALTH, FakeAgent.json(ResponseFixtures.healthyReport()));
 
         assertEquals(ExitCode.REFUSED.code(), ctl(CtlRun.split(commandLine)).exitCode());
 
@@ -135,6 +138,12 @@ final class RequestTest extends CtlFixture {
             """)
     void options_areSentInRequestTarget(String commandLine, String target) throws IOException {
         FakeAgent agent = startAgent(ResponseFixtures.REFUSAL);
+        if (commandLine.startsWith("snapshot")) {
+            agent.always(Routes.HEALTH, FakeAgent.json(ResponseFixtures.healthyReport()))
+                    .always(
+                            Routes.BACKUPS,
+                            FakeAgent.json(new BackupsView("/b", null, null, List.of(), null, null, null, null, 0)));
+        }
 
         ctl(CtlRun.split(commandLine));
 

@@ -6,6 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import io.etcdagent.ctl.backup.SnapshotTarget;
 import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.datadir.testing.StoreWriter;
+import io.etcdagent.protocol.BackupsView;
+import io.etcdagent.protocol.BackupsView.BackupSource;
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.client.FakeAgent;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -17,18 +21,47 @@ import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests how {@code snapshot} treats the destination file. */
 class SnapshotTest extends CtlFixture {
 
+    private boolean hasQuorum = true;
+
     private static byte[] snapshot() {
-        byte[] bytes = new byte[1024];
-        for (int i = 0; i < bytes.length; i++) {
-            bytes[i] = (byte) (i * 7 % 128);
-        }
-        return appendChecksum(bytes);
+        return snapshotWith("1");
+    }
+
+    private static byte[] snapshotWith(String value) {
+        return appendChecksum(new StoreWriter().put("/a", value).write());
+    }
+
+    /** Starts the agent of a cluster whose serving members send these snapshots. Without any, it has no quorum. */
+    private void startCluster(FakeAgent.Script local, FakeAgent.Script... others) throws IOException {
+        List<FakeAgent.Script> members =
+                Stream.concat(Stream.of(local), Stream.of(others)).toList();
+        List<BackupSource> sources = IntStream.range(0, hasQuorum ? members.size() : 0)
+                .mapToObj(index -> new BackupSource("" + index, "etcd-" + (index + 1)))
+                .toList();
+        startAgent((request, connection) -> {
+            String member = request.target().replaceFirst("^/v1/snapshot([?]member=)?", "0");
+            FakeAgent.Script script = request.target().startsWith(Routes.SNAPSHOT)
+                    ? members.get(Integer.parseInt(member))
+                    : FakeAgent.json(
+                            request.target().equals(Routes.BACKUPS)
+                                    ? new BackupsView(
+                                            "/b", null, null, List.of(), null, null, null, sources, members.size())
+                                    : ResponseFixtures.healthyReport());
+            script.respond(request, connection);
+        });
+    }
+
+    private static FakeAgent.Script download(byte[] bytes) {
+        return download(bytes, bytes.length);
     }
 
     /** Turns a database file into a snapshot. */
@@ -44,8 +77,9 @@ class SnapshotTest extends CtlFixture {
 
     private static FakeAgent.Script download(byte[] bytes, int contentLength) {
         return (request, connection) -> {
-            connection.send("HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nContent-Length: "
-                    + contentLength + "\r\n\r\n");
+            connection.send(
+                    "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nConfirmed-Revision: 2\r\nContent-Length: "
+                            + contentLength + "\r\n\r\n");
             // Sent in two parts, so that the checksum at the end is split.
             int splitIndex = bytes.length - 5;
             connection.send(Arrays.copyOf(bytes, splitIndex));
@@ -65,7 +99,7 @@ class SnapshotTest extends CtlFixture {
     @Test
     void snapshot_savesPrivateFileAndOverwritesOnlyWithForce() throws Exception {
         byte[] bytes = snapshot();
-        startAgent(download(bytes, bytes.length));
+        startCluster(download(bytes, bytes.length));
         Path file = directory.resolve("etcd.db");
         CtlResult result = ctl("snapshot", file.toString());
         assertEquals(0, result.exitCode(), result.err());
@@ -89,17 +123,49 @@ class SnapshotTest extends CtlFixture {
         Path file = directory.resolve("etcd.db");
         Files.writeString(file, "existing");
 
-        startAgent(download(corrupt, corrupt.length));
+        startCluster(download(corrupt, corrupt.length));
         assertEquals(1, assertErrContains("corrupted in transit", ctl("snapshot", file.toString(), "--force")));
         stopAgents();
-        startAgent(download(intact, intact.length + 512));
+        startCluster(download(intact, intact.length + 512));
         assertEquals(
                 6,
                 assertErrContains("Incomplete response from the agent", ctl("snapshot", file.toString(), "--force")));
         stopAgents();
-        startAgent(download(new byte[33], 33));
+        startCluster(download(new byte[33], 33));
         assertEquals(1, assertErrContains("invalid size", ctl("snapshot", file.toString(), "--force")));
         assertEquals("existing", Files.readString(file));
+        assertEquals(List.of("etcd.db"), files());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "differs, etcd.db.unverified, differs from that of etcd-2",
+        "damaged, etcd.db.corrupt, The database of etcd-1 is damaged",
+        "no quorum, etcd.db.unverified, No quorum"
+    })
+    void snapshot_notVerified_isKeptAndReplacesNoFile(String fault, String keptAs, String cause) throws Exception {
+        byte[] database =
+                new StoreWriter().put("/a", fault.equals("differs") ? "2" : "1").write();
+        if (fault.equals("damaged")) {
+            Arrays.fill(database, 3 * 4096, 4 * 4096, (byte) 0);
+        }
+        hasQuorum = !fault.equals("no quorum");
+        startCluster(download(appendChecksum(database)), download(snapshot()));
+        Path file = Files.writeString(directory.resolve("etcd.db"), "existing");
+
+        assertEquals(1, assertErrContains(cause, ctl("snapshot", file.toString(), "--force")));
+
+        assertEquals("existing", Files.readString(file));
+        assertEquals(List.of("etcd.db", keptAs), files());
+    }
+
+    @Test
+    void snapshot_noQuorum_succeedsButIsNotCalledVerified() throws Exception {
+        hasQuorum = false;
+        startCluster(download(snapshot()));
+
+        assertEquals(0, assertOutContains("which is not verified", ctl("snapshot", directory + "/etcd.db")));
+
         assertEquals(List.of("etcd.db"), files());
     }
 
@@ -123,7 +189,7 @@ class SnapshotTest extends CtlFixture {
     void snapshot_fileCreatedDuringDownload_isNotReplaced() throws Exception {
         byte[] bytes = snapshot();
         Path file = directory.resolve("etcd.db");
-        startAgent((request, connection) -> {
+        startCluster((request, connection) -> {
             Files.writeString(file, "existing");
             download(bytes, bytes.length).respond(request, connection);
         });

@@ -141,14 +141,7 @@ public final class Agent implements AutoCloseable {
         NodeMonitor node = NodeMonitor.create(
                 context, access, config.tls(), certificates, config.thresholds(), platform.nodeCheckInterval());
         monitors = HealthMonitors.create(
-                context,
-                cluster,
-                preflight,
-                node,
-                config.backups(),
-                store,
-                platform.walReader(),
-                restore.restoredData());
+                context, cluster, preflight, node, config.backups(), store, platform.walReader(), restore.sources());
         diskSpace = DiskSpaceReports.create(context, access, monitors.registry());
 
         OperationServices services = OperationServices.create(
@@ -215,7 +208,7 @@ public final class Agent implements AutoCloseable {
                 services,
                 monitors,
                 reports,
-                restore.uploads(),
+                restore,
                 storage.reads(),
                 counters,
                 selfRestart::checkBefore);

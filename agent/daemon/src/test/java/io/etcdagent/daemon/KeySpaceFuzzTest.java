@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.code_intelligence.jazzer.junit.FuzzTest;
 import io.etcdagent.daemon.api.Samples;
-import io.etcdagent.daemon.backup.Backups.LatestBackupRecord;
+import io.etcdagent.daemon.backup.LatestBackupTracker.LatestBackupRecord;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException.UnsupportedFormatException;
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner.Section;

@@ -61,7 +61,7 @@ class LayersTest {
             recover    | host etcd cluster operation
             backup     | host etcd cluster operation inspect
             space      | host etcd cluster operation inspect
-            restore    | host etcd cluster operation recover backup
+            restore    | host etcd cluster operation inspect recover backup
             rollout    | host etcd cluster operation space
             health     | host etcd cluster operation restart recover backup space restore rollout
             api        | host etcd cluster operation restart inspect backup space restore rollout health

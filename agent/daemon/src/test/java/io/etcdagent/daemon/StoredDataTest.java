@@ -11,7 +11,7 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
 import com.google.gson.JsonParser;
 import io.etcdagent.daemon.backup.BackupFiles;
-import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.backup.LatestBackupTracker;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
@@ -123,7 +123,10 @@ class StoredDataTest {
                     "/etcd-agent/high-water/accepted",
                     StoredFormat.ROLLBACK_ACCEPTANCE,
                     HighWaterMarks.Acceptance.class),
-            new Format("/etcd-agent/backup/latest", StoredFormat.LATEST_BACKUP, Backups.LatestBackupRecord.class),
+            new Format(
+                    "/etcd-agent/backup/latest",
+                    StoredFormat.LATEST_BACKUP,
+                    LatestBackupTracker.LatestBackupRecord.class),
             new Format("/etcd-agent/disk-space/.*", StoredFormat.DISK_SPACE, DiskSpaceReports.Report.class),
             new Format("/etcd-agent/findings/.*", StoredFormat.FINDINGS, FindingExchange.Published.class),
             new Format("/etcd-agent/rebuild", StoredFormat.REBUILD_RECORD, RebuildRecord.class),
@@ -414,7 +417,7 @@ class StoredDataTest {
                 MemberSetup.lastGoodFile(state).read(Function.identity()).orElseThrow();
 
         assertEquals(2, backups.size());
-        assertTrue(backups.contains(Backups.LATEST_FORMAT
+        assertTrue(backups.contains(LatestBackupTracker.LATEST_FORMAT
                 .read(key(release + "/idle", KEYS.latestBackup()))
                 .file()));
         assertEquals("\"host1\"", requireNonNull(setup.parts().get("ETCD_NAME")).state());

@@ -18,6 +18,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
@@ -33,6 +34,7 @@ import java.util.Optional;
 import java.util.function.LongConsumer;
 import org.apache.hc.core5.http.ClassicHttpRequest;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
+import org.jspecify.annotations.Nullable;
 
 /**
  * A blocking client for the agent API. Each call uses its own connection and returns when the response arrives, the
@@ -259,6 +261,18 @@ public final class AgentClient {
         return new Download(send(get(Routes.SNAPSHOT + query), NO_BODY, Routes.OCTET_STREAM), idleTimeout);
     }
 
+    /** Returns what a restore or a rebuild would do to the keys. The agent sends whitespace while it compares. */
+    public RestorePreview previewRestore(OperationRequest request, Duration idleTimeout) throws AgentException {
+        String query = "?backup=" + encode(request.backup()) + "&requestId=" + encode(request.requestId());
+        try (Exchange exchange = send(get(Routes.RESTORE_PREVIEW + query), NO_BODY, Routes.JSON)) {
+            return read(exchange, exchange.body(idleTimeout), body -> Messages.read(body, RestorePreview.class));
+        }
+    }
+
+    private static String encode(@Nullable String parameter) {
+        return parameter == null ? "" : Routes.percentEncode(parameter.getBytes(StandardCharsets.UTF_8));
+    }
+
     private static ClassicHttpRequest get(String path) {
         return new BasicClassicHttpRequest("GET", path);
     }
@@ -324,8 +338,13 @@ public final class AgentClient {
 
     private static <T extends Record> T read(Exchange exchange, EventStream.LineParser<T> parser)
             throws AgentException {
+        return read(exchange, exchange.body(), parser);
+    }
+
+    private static <T extends Record> T read(Exchange exchange, InputStream content, EventStream.LineParser<T> parser)
+            throws AgentException {
         try {
-            byte[] body = exchange.body().readNBytes(MAX_RESPONSE_BYTES + 1);
+            byte[] body = content.readNBytes(MAX_RESPONSE_BYTES + 1);
             if (body.length > MAX_RESPONSE_BYTES) {
                 throw exchange.protocolError("the body exceeds " + MAX_RESPONSE_BYTES + " bytes", null);
             }

@@ -1,8 +1,10 @@
 package io.etcdagent.protocol.client;
 
+import io.etcdagent.protocol.Routes;
 import java.io.IOException;
 import java.io.InputStream;
 import java.time.Duration;
+import java.util.OptionalLong;
 
 /** A streamed binary response. Only one thread may read from it. */
 public final class Download implements AutoCloseable {
@@ -18,6 +20,14 @@ public final class Download implements AutoCloseable {
     /** Returns the Content-Length, or a negative value if it is unknown. */
     public long contentLength() {
         return exchange.length();
+    }
+
+    /** See {@link Routes#CONFIRMED_REVISION}. */
+    public OptionalLong confirmedRevision() {
+        return exchange.header(Routes.CONFIRMED_REVISION).stream()
+                .filter(value -> value.matches("\\d{1,18}"))
+                .mapToLong(Long::parseLong)
+                .findFirst();
     }
 
     /**

@@ -14,6 +14,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
@@ -68,6 +69,7 @@ public final class FakeAgent implements AutoCloseable {
     private final Queue<Script> scripts = new ConcurrentLinkedQueue<>();
     private final List<RecordedRequest> requests = new CopyOnWriteArrayList<>();
     private final Set<SocketChannel> openChannels = ConcurrentHashMap.newKeySet();
+    private final Map<String, Script> fixedResponses = new ConcurrentHashMap<>();
     private final Thread acceptor;
 
     /** Listens on {@code socket}. Each script serves one connection, and the last script is reused. */
@@ -79,6 +81,12 @@ public final class FakeAgent implements AutoCloseable {
         this.acceptor = new Thread(this::accept, "fake-agent");
         acceptor.setDaemon(true);
         acceptor.start();
+    }
+
+    /** Answers all requests for a path in this way, without recording them. */
+    public FakeAgent always(String path, Script script) {
+        fixedResponses.put(path, script);
+        return this;
     }
 
     public List<RecordedRequest> requests() {
@@ -158,8 +166,11 @@ public final class FakeAgent implements AutoCloseable {
         try (channel) {
             InputStream in = Channels.newInputStream(channel);
             RecordedRequest request = readRequest(in);
-            requests.add(request);
-            Script script = scripts.size() > 1 ? scripts.remove() : scripts.element();
+            Script script = fixedResponses.get(request.target().replaceFirst("[?].*", ""));
+            if (script == null) {
+                requests.add(request);
+                script = scripts.size() > 1 ? scripts.remove() : scripts.element();
+            }
             script.respond(request, new Connection(in, Channels.newOutputStream(channel)));
         } catch (IOException | InterruptedException e) {
             // Some tests disconnect the client mid-response.

@@ -1,7 +1,7 @@
 package io.etcdagent.ctl.backup;
 
+import io.etcdagent.ctl.backup.BackupTable.Row;
 import io.etcdagent.ctl.core.AgentHost;
-import io.etcdagent.ctl.core.ClusterCommand;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
@@ -12,26 +12,23 @@ import io.etcdagent.ctl.core.RemoteSteps;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.Survey;
-import io.etcdagent.ctl.terminal.Table;
-import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
-import io.etcdagent.protocol.BackupsView.BackupView;
 import io.etcdagent.protocol.BackupsView.LatestBackup;
 import io.etcdagent.protocol.Durations;
-import io.etcdagent.protocol.FileSize;
-import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.text.Color;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Comparator;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -47,10 +44,6 @@ import picocli.CommandLine.Mixin;
         },
         footer = {"  etcd-agentctl backup", "  etcd-agentctl backup now"})
 public class BackupCommand implements Subcommand {
-    private static final NextStep SAVE_SNAPSHOT =
-            NextStep.here("If etcd runs, save its data to a file instead", Call.of(Call.Kind.SNAPSHOT, "member.db"));
-    private static final NextStep CREATE_BACKUP = NextStep.here("To create a new backup", Call.of(Call.Kind.BACK_UP));
-
     public static CommandLine commandLine() {
         return new CommandLine(new BackupCommand())
                 .addSubcommand(new ListCommand())
@@ -60,16 +53,38 @@ public class BackupCommand implements Subcommand {
 
     @Override
     public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-        return ctl.hosts().size() > 1 ? listAll(ctl) : ctl.print(ctl.agent().backups(), BackupCommand::format);
+        if (ctl.hosts().size() > 1) {
+            return listAll(ctl);
+        }
+        BackupsView backups = ctl.agent().backups();
+        ExitCode code = ctl.print(backups, view -> format(view, ctl.now()));
+        if (!backups.backups().isEmpty()) {
+            warnOfV2Keys(ctl, ctl.host());
+        }
+        return code;
+    }
+
+    private static void warnOfV2Keys(EtcdAgentCtl ctl, AgentHost host) {
+        try {
+            CopySource.describeV2Keys(host.client().health()).forEach(remark -> warn(ctl, remark));
+        } catch (AgentException e) {
+            // The list is complete without this hint.
+        }
+    }
+
+    private static void warn(EtcdAgentCtl ctl, String warning) {
+        ctl.terminal().printError(Color.YELLOW.apply("Warning: ") + warning);
     }
 
     /** Prints the backups of all hosts in one table, the latest first. A host that does not respond hides no other. */
     private static ExitCode listAll(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
-        record Row(String host, BackupView backup) {}
+
         Map<AgentHost, AgentException> failures = new LinkedHashMap<>();
         List<Row> rows = new ArrayList<>();
         List<String> warnings = new ArrayList<>();
-        Survey.askAll(ctl.hosts(), host -> host.client().backups(), failures).forEach((host, view) -> {
+        Map<AgentHost, BackupsView> views =
+                Survey.askAll(ctl.hosts(), host -> host.client().backups(), failures);
+        views.forEach((host, view) -> {
             ctl.setResult(host, view);
             view.backups().forEach(backup -> rows.add(new Row(host.name(), backup)));
             if (view.error() != null) {
@@ -77,24 +92,21 @@ public class BackupCommand implements Subcommand {
             }
         });
         warnings.addAll(Survey.reportSilent(ctl, failures));
-        rows.sort(Comparator.comparing((Row row) -> row.backup().startedAt()).reversed());
-        Table table = new Table("FILE", "HOST", "REVISION", "SIZE", "");
-        for (Row row : rows) {
-            BackupView backup = row.backup();
-            table.addRow(backup.file(), row.host(), backup.revision(), FileSize.format(backup.bytes()), remark(backup));
-        }
         if (!ctl.isJson()) {
-            ctl.terminal().print(rows.isEmpty() ? List.of("No backups were found on these hosts.") : table.lines());
+            ctl.terminal()
+                    .print(
+                            rows.isEmpty()
+                                    ? List.of("No backups were found on these hosts.")
+                                    : BackupTable.format(rows, ctl.now()));
         }
-        warnings.forEach(warning -> ctl.terminal().printError(Color.YELLOW.apply("Warning: ") + warning));
+        warnings.forEach(warning -> warn(ctl, warning));
+        if (!rows.isEmpty()) {
+            warnOfV2Keys(ctl, views.keySet().iterator().next());
+        }
         return failures.isEmpty() ? ExitCode.OK : ExitCode.FAILED;
     }
 
-    private static String remark(BackupView backup) {
-        return backup.corrupt() ? "corrupt, do not restore" : "";
-    }
-
-    private static List<String> format(BackupsView view) {
+    private static List<String> format(BackupsView view, Instant now) {
         List<String> lines = new ArrayList<>();
         Long interval = view.intervalSeconds();
         if (interval == null) {
@@ -107,16 +119,8 @@ public class BackupCommand implements Subcommand {
             lines.add("No backups in " + view.directory() + " on this node.");
         } else {
             lines.add("Backups in " + view.directory() + " on this node:");
-            Table table = new Table("FILE", "STARTED", "REVISION", "SIZE", "");
-            for (BackupView backup : view.backups()) {
-                table.addRow(
-                        backup.file(),
-                        backup.startedAt(),
-                        backup.revision(),
-                        FileSize.format(backup.bytes()),
-                        remark(backup));
-            }
-            lines.addAll(table.lines());
+            lines.addAll(BackupTable.format(
+                    view.backups().stream().map(backup -> new Row(null, backup)).toList(), now));
         }
         String lastError = view.error();
         if (lastError != null) {
@@ -141,19 +145,22 @@ public class BackupCommand implements Subcommand {
     @Command(
             name = "now",
             description = {
-                "Back up the local member now",
-                "Works without quorum. If the local member is down, a serving one is backed up. The agent verifies the"
-                        + " backup and stores it in its backup directory. With a list in --host, the first host that responds does that. Ctrl-C does not stop the backup."
+                "Take a backup now",
+                "The agent copies a member that serves, its own if it can, and compares the copy with another member's"
+                        + " data. A copy that fails that is kept under another name, with exit status 1. Without a quorum,"
+                        + " the local member is copied, but not verified. With a list in --host, the first host whose member"
+                        + " serves does that. Ctrl-C does not stop the backup."
             },
             footer = "  etcd-agentctl backup now")
-    static final class NowCommand implements ClusterCommand {
+    static final class NowCommand implements Subcommand {
 
         @Mixin
         final RequestOptions.IgnoredYesOption yes = new RequestOptions.IgnoredYesOption();
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException, InterruptedException {
-            return runTask(ctl, ctl.host(), new BackupRequest(false));
+            CopySource source = CopySource.select(ctl);
+            return runTask(ctl, source.host(), BackupRequest.CREATE, source.remarks());
         }
     }
 
@@ -161,7 +168,7 @@ public class BackupCommand implements Subcommand {
             name = "verify",
             description = {
                 "Verify this node's backups, and rename corrupt ones",
-                "The exit status is 1 if a backup is corrupt. If that is the cluster's latest backup, the next"
+                "The exit status is 1 if there is no backup, or one is corrupt. If that is the cluster's latest backup, the next"
                         + " scheduled backup starts immediately. To verify those of other nodes, list them in --host."
             },
             footer = "  etcd-agentctl backup verify")
@@ -170,11 +177,25 @@ public class BackupCommand implements Subcommand {
         @Override
         public ExitCode run(EtcdAgentCtl ctl, AgentHost host)
                 throws AgentException, CommandException, InterruptedException {
-            return runTask(ctl, host, new BackupRequest(true));
+            // The members take turns, so some hosts of a list may rightly have none.
+            if (ctl.hosts().size() > 1 && !hasBackup(host) && anyHasBackup(ctl)) {
+                return ctl.print(
+                        host, host.client().backups(), view -> List.of(host.name() + " has no backup to verify."));
+            }
+            return runTask(ctl, host, BackupRequest.VERIFY, List.of());
+        }
+
+        private static boolean hasBackup(AgentHost host) throws AgentException {
+            return host.client().backups().backups().stream().anyMatch(backup -> !backup.corrupt());
+        }
+
+        private static boolean anyHasBackup(EtcdAgentCtl ctl) throws CommandException, InterruptedException {
+            return Survey.askAll(ctl.hosts(), VerifyCommand::hasBackup, new HashMap<>())
+                    .containsValue(true);
         }
     }
 
-    private static ExitCode runTask(EtcdAgentCtl ctl, AgentHost host, BackupRequest request)
+    private static ExitCode runTask(EtcdAgentCtl ctl, AgentHost host, BackupRequest request, List<String> remarks)
             throws AgentException, CommandException, InterruptedException {
         RemoteSteps steps = ctl.steps(host);
         BackupTask task = new OperationRunner(ctl, host).runBackupTask(request);
@@ -182,10 +203,13 @@ public class BackupCommand implements Subcommand {
         String outcome = (request.verify() ? "Verification " : "Backup ")
                 + task.state().wireName()
                 + (host.address().isPresent() ? " on " + host.name() + "." : ".");
+        Notice result = Objects.requireNonNullElse(task.notice(), Notice.of(task.message()));
         Notice notice = Notice.of(outcome)
-                .withDetail(task.message())
-                .withNext(succeeded ? List.of() : List.of(request.verify() ? CREATE_BACKUP : SAVE_SNAPSHOT));
-        ctl.print(host, task, result -> NoticeLayout.format(steps.apply(notice), succeeded ? Color.GREEN : Color.RED));
+                .withDetail(result.summary())
+                .withDetails(result.details())
+                .withDetails(succeeded ? remarks : List.of())
+                .withNext(result.next());
+        ctl.print(host, task, ignored -> NoticeLayout.format(steps.apply(notice), succeeded ? Color.GREEN : Color.RED));
         return succeeded ? ExitCode.OK : ExitCode.FAILED;
     }
 }

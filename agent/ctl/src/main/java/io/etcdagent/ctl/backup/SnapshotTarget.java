@@ -4,39 +4,34 @@ import static io.etcdagent.ctl.core.CommandException.usage;
 
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.InterruptHook;
-import io.etcdagent.datadir.backend.SnapshotChecksum;
-import io.etcdagent.protocol.FileSize;
+import io.etcdagent.ctl.terminal.ProgressLine;
+import io.etcdagent.datadir.snapshot.Proof;
+import io.etcdagent.datadir.snapshot.ProvenCopy;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.SavedSnapshot;
 import io.etcdagent.protocol.ShellWords;
-import io.etcdagent.protocol.client.AgentException;
-import io.etcdagent.protocol.client.Download;
+import io.etcdagent.protocol.client.AgentClient;
 import java.io.IOException;
-import java.io.OutputStream;
-import java.nio.ByteBuffer;
-import java.nio.channels.Channels;
 import java.nio.channels.FileChannel;
+import java.nio.file.CopyOption;
 import java.nio.file.FileAlreadyExistsException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 import java.nio.file.attribute.UserPrincipal;
+import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import java.util.concurrent.ThreadLocalRandom;
-import java.util.function.LongConsumer;
+import java.util.stream.IntStream;
 
 /**
  * The destination file of a snapshot. The download goes to a temporary file in the same directory, which is renamed
  * after verification, or deleted on failure or interruption.
  */
 public final class SnapshotTarget {
-
-    private static final int BUFFER_SIZE = 64 * 1024;
-    private static final int MIN_PAGE_SIZE = 512;
 
     private static final int WRITABLE_BY_GROUP_OR_OTHERS = 0022;
     private static final int STICKY_BIT = 01000;
@@ -126,79 +121,62 @@ public final class SnapshotTarget {
     }
 
     /**
-     * Downloads, verifies and saves a snapshot.
+     * A snapshot on the disk.
      *
-     * @param progress receives the number of bytes downloaded so far
-     * @throws IOException if the file cannot be written, or the snapshot is corrupt
+     * @param asRequested false if it has another name, because it is not good enough for the one that was requested
      */
-    SavedSnapshot save(Download download, LongConsumer progress) throws AgentException, IOException {
-        long bytes = download.contentLength();
-        // A snapshot consists of whole database pages and a checksum.
-        if (bytes <= SnapshotChecksum.BYTES || bytes % MIN_PAGE_SIZE != SnapshotChecksum.BYTES) {
-            throw new IOException("The snapshot has an invalid size (" + bytes + " bytes).");
-        }
-        long freeBytes = Files.getFileStore(directory).getUsableSpace();
-        if (freeBytes < bytes) {
-            throw new IOException("The snapshot needs " + FileSize.format(bytes) + ", but " + directory + " has only "
-                    + FileSize.format(freeBytes) + " free.");
-        }
-        Path tempFile = directory.resolve("." + file.getFileName() + "."
-                + Long.toUnsignedString(ThreadLocalRandom.current().nextLong()) + ".part");
-        InterruptHook interruptHook = new InterruptHook(() -> deleteQuietly(tempFile));
+    record Saved(SavedSnapshot snapshot, Proof proof, boolean asRequested) {}
+
+    /**
+     * Downloads, verifies and saves a snapshot. Only a verified one replaces a file.
+     *
+     * @throws IOException if there is no complete snapshot, or it cannot be saved
+     */
+    Saved save(AgentClient agent, ProvenCopy.Choice choice, ProgressLine progress) throws IOException {
+        String tempName = "." + file.getFileName() + "."
+                + Long.toUnsignedString(ThreadLocalRandom.current().nextLong());
+        Path tempFile = directory.resolve(tempName + ".part");
+        Path witnessFile = directory.resolve(tempName + ".witness.part");
+        Runnable cleanUp = () -> List.of(tempFile, witnessFile).forEach(SnapshotTarget::deleteQuietly);
+        InterruptHook interruptHook = new InterruptHook(cleanUp);
         try {
-            String sha256 = write(download, tempFile, progress);
-            publish(tempFile);
-            return new SavedSnapshot(file.toString(), bytes, sha256);
+            SnapshotDownloads downloads = new SnapshotDownloads(agent, tempFile, progress);
+            Proof proof = ProvenCopy.take(downloads, choice, tempFile, witnessFile);
+            boolean asRequested = proof.isVerified() || (proof.isSuccess() && !Files.exists(file));
+            Path saved = asRequested ? file : findFreeName(proof);
+            long bytes = Files.size(tempFile);
+            publish(tempFile, saved, force && proof.isVerified());
+            return new Saved(
+                    new SavedSnapshot(saved.toString(), bytes, downloads.copySha256(), proof.isVerified()),
+                    proof,
+                    asRequested);
         } finally {
-            deleteQuietly(tempFile);
+            cleanUp.run();
             interruptHook.remove();
         }
     }
 
-    /** Writes the download to the file, and returns its SHA-256 in hexadecimal. */
-    private static String write(Download download, Path tempFile, LongConsumer progress)
-            throws AgentException, IOException {
-        SnapshotChecksum checksum = new SnapshotChecksum(download.contentLength() - SnapshotChecksum.BYTES);
-        long received = 0;
-        byte[] buffer = new byte[BUFFER_SIZE];
-        // The file is opened only once, because the directory's owner can replace it with a symbolic link.
-        try (FileChannel channel = FileChannel.open(
-                tempFile,
-                Set.of(StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE),
-                PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")))) {
-            OutputStream out = Channels.newOutputStream(channel);
-            for (int length = download.read(buffer); length >= 0; length = download.read(buffer)) {
-                out.write(buffer, 0, length);
-                checksum.update(ByteBuffer.wrap(buffer, 0, length));
-                received += length;
-                progress.accept(received);
-            }
-            channel.force(true);
-        }
-        Optional<String> mismatch = checksum.mismatch();
-        if (mismatch.isPresent()) {
-            throw new IOException("The snapshot was corrupted in transit: " + mismatch.get());
-        }
-        return checksum.snapshotSha256();
+    private Path findFreeName(Proof proof) {
+        String suffix = (proof.verdict() == Proof.Verdict.CORRUPT
+                        ? BackupName.Mark.CORRUPT
+                        : BackupName.Mark.UNVERIFIED)
+                .suffix();
+        return IntStream.iterate(1, number -> number + 1)
+                .mapToObj(number -> directory.resolve(file.getFileName() + (number == 1 ? "" : "." + number) + suffix))
+                .filter(name -> !Files.exists(name, LinkOption.NOFOLLOW_LINKS))
+                .findFirst()
+                .orElseThrow();
     }
 
-    private void publish(Path tempFile) throws IOException {
-        if (force) {
-            Files.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
-        } else {
-            moveIfAbsent(tempFile);
+    private void publish(Path tempFile, Path name, boolean replace) throws IOException {
+        try {
+            // ATOMIC_MOVE replaces an existing file.
+            Files.move(tempFile, name, replace ? new CopyOption[] {StandardCopyOption.ATOMIC_MOVE} : new CopyOption[0]);
+        } catch (FileAlreadyExistsException e) {
+            throw new IOException(name + " was created during the download. Add --force to replace it", e);
         }
         try (FileChannel channel = FileChannel.open(directory, StandardOpenOption.READ)) {
             channel.force(true);
-        }
-    }
-
-    /** Moves the file without ATOMIC_MOVE, which would replace an existing file. */
-    private void moveIfAbsent(Path tempFile) throws IOException {
-        try {
-            Files.move(tempFile, file);
-        } catch (FileAlreadyExistsException e) {
-            throw new IOException(file + " was created during the download. Add --force to replace it.", e);
         }
     }
 

@@ -27,6 +27,7 @@ import java.util.EnumSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.TimeUnit;
@@ -69,16 +70,16 @@ public final class OperationRunner {
             throws AgentException, CommandException, InterruptedException {
         BackupTask started = ctl.request(host, target -> target.client().startBackup(request))
                 .task();
-        BackupTask task = started;
+        Optional<BackupTask> task = Optional.ofNullable(started);
         try (ProgressLine progress = new ProgressLine(terminal)) {
-            while (started != null && task != null && task.id().equals(started.id())) {
-                if (task.state() != OperationState.RUNNING) {
-                    return task;
+            while (task.isPresent()) {
+                if (task.get().state() != OperationState.RUNNING) {
+                    return task.get();
                 }
-                progress.update(task::message);
+                progress.update(task.get()::message);
                 // Each request to a remote agent is a handshake or a login.
                 TimeUnit.MILLISECONDS.sleep(BACKUP_POLL_MILLIS * (host.address().isPresent() ? 10 : 1));
-                task = host.client().backups().task();
+                task = host.client().backups().findTask(task.get().id());
             }
         }
         Notice notice = Notice.of("Result unknown: the agent was restarted.")

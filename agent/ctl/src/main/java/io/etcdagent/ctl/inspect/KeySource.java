@@ -3,7 +3,6 @@ package io.etcdagent.ctl.inspect;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.terminal.KeyFormat;
-import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
@@ -12,7 +11,6 @@ import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataStream;
 import java.util.Iterator;
 import java.util.Optional;
-import java.util.Set;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 
@@ -127,9 +125,9 @@ record KeySource(
 
     /** Says that there are more keys than a search can find, if an agent warns of keys in etcd's v2 store. */
     void mentionV2Keys(EtcdAgentCtl ctl) {
-        Set<String> ids = Set.of(DiagnosisId.V2_DATA.wireName(), DiagnosisId.V2_API_OFF.wireName());
+
         try {
-            if (!isFile() && ctl.agent().health().reasons().stream().anyMatch(reason -> ids.contains(reason.id()))) {
+            if (!isFile() && ctl.agent().health().warnsOfV2Keys()) {
                 ctl.terminal().printError("This covers the v3 API only. etcd also has keys of the v2 API.");
             }
         } catch (AgentException | CommandException e) {

@@ -127,13 +127,13 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
     }
 
     @Override
-    public String backUp() throws CommandException, InterruptedException {
+    public String backUp(String version) throws CommandException, InterruptedException {
         // Nothing is stopped yet, so a signal need not wait for a large database.
         interruption.setDelaysExit(false);
         try {
-            BackupTask task = runner().runBackupTask(new BackupRequest(/* verify= */ false));
+            BackupTask task = runner().runBackupTask(new BackupRequest(/* verify= */ false, version));
             String file = task.file();
-            if (file == null) {
+            if (file == null || !task.verified()) {
                 throw CommandException.failed(
                         Notice.of("Nothing was stopped, because the backup on " + node.memberName() + " has failed.")
                                 .withDetail(task.message()));

@@ -25,6 +25,7 @@ import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import io.etcdagent.protocol.text.Color;
@@ -33,6 +34,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.UUID;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -127,7 +129,7 @@ public final class RebuildScreen implements Operator {
     // ---- the plan ----
 
     @Override
-    public void showPlan(RebuildPlan plan) {
+    public void showPlan(RebuildPlan plan, Optional<RestorePreview> preview) {
         Table table = new Table("HOST", "MEMBER", "DATA", "LATEST BACKUP", "PLAN");
         for (Candidate candidate : plan.candidates()) {
             table.addRow(
@@ -139,6 +141,7 @@ public final class RebuildScreen implements Operator {
         }
         plan.absent().forEach(failure -> table.addRow(failure.host().name(), "-", "unknown", "unknown", "not reached"));
         terminal.print(table.lines());
+        preview.map(PreviewScreen::format).ifPresent(terminal::print);
         if (plan.obstacles().isEmpty()) {
             terminal.print(describeLoss(plan));
         }
@@ -172,11 +175,11 @@ public final class RebuildScreen implements Operator {
             return "-";
         }
         if (plan.others().contains(candidate)) {
-            boolean learner = candidate.health().members().stream()
-                    .anyMatch(member -> member.learner() && member.name().equals(candidate.name()));
-            return (plan.rebuilt() ? "join" : "stop, then join") + (learner ? " as a voter" : "");
+            return (plan.rebuilt() ? "join" : "stop, then join") + (candidate.isLearner() ? " as a learner" : "");
         }
-        return plan.rebuilt() ? "is in the new cluster" : noun + " here";
+        return plan.rebuilt()
+                ? "is in the new cluster"
+                : noun + " here" + (candidate.isLearner() ? ", as a voter" : "");
     }
 
     private List<String> describeLoss(RebuildPlan plan) {

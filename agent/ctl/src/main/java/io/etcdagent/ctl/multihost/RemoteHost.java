@@ -12,6 +12,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.client.AgentProtocolException;
@@ -68,6 +69,11 @@ final class RemoteHost implements Host {
             Notice notice = new Notice("The file was not copied to " + name() + ".", causesOf(cause), cause.next());
             throw new HostException(new Obstacle(this, notice, List.of()));
         }
+    }
+
+    @Override
+    public RestorePreview preview(OperationRequest request) {
+        return PreviewScreen.request(ctl, host, request);
     }
 
     @Override

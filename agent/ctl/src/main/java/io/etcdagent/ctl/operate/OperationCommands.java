@@ -7,6 +7,7 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.PreviewScreen;
 import io.etcdagent.ctl.multihost.RebuildScreen;
 import io.etcdagent.ctl.multihost.RestartScreen;
 import io.etcdagent.ctl.multihost.RestoreFile;
@@ -318,6 +319,8 @@ public final class OperationCommands {
 
         private ExitCode rebuildOneHost(EtcdAgentCtl ctl, OperationRequest request)
                 throws AgentException, CommandException, IOException, InterruptedException {
+            PreviewScreen.format(PreviewScreen.request(ctl, ctl.host(), request))
+                    .forEach(ctl.terminal()::printError);
             OperationRunner runner = new OperationRunner(ctl);
             // The agent refuses every rebuild without consent, and says whom to name.
             return dryRun || request.acceptLoss() != null || !ctl.terminal().interactive()

@@ -31,8 +31,8 @@ public interface Agent {
     /** Like {@link #run}, for a member that is down. Waits for the agent, which the command may have restarted. */
     OperationView runPatiently(OperationRequest request) throws CommandException, InterruptedException;
 
-    /** Creates and verifies a backup on this host, and returns its name. */
-    String backUp() throws CommandException, InterruptedException;
+    /** Creates and verifies a backup on this host before the upgrade to that version, and returns its name. */
+    String backUp(String version) throws CommandException, InterruptedException;
 
     /** Shows the result of an operation, with its steps as they work on the caller's machine. */
     void showResult(OperationView operation);

@@ -46,7 +46,8 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
     public ExitCode run() throws CommandException, IOException, InterruptedException {
         if (!restart.remaining().isEmpty()) {
             Agent first = restart.order().get(0);
-            console.showProgress("Backup on " + first.node().memberName() + ": " + first.backUp());
+            console.showProgress("Backup on " + first.node().memberName() + ": "
+                    + first.backUp(Objects.requireNonNull(task.options().targetVersion())));
         }
         Optional<List<String>> state = recheckDoneHosts();
         while (state.isPresent() && !restart.remaining().isEmpty()) {

@@ -30,6 +30,20 @@ public record Candidate(Host host, HealthReport health, OperationView dryRun, So
         return health.cluster().hasQuorum();
     }
 
+    boolean hasV2Keys() {
+        return gates(GateId.NO_V2_DATA).stream().anyMatch(gate -> !gate.passed() || gate.overridden());
+    }
+
+    public boolean isLearner() {
+        return isLearner(health);
+    }
+
+    static boolean isLearner(HealthReport health) {
+        return health.members().stream()
+                .anyMatch(member ->
+                        member.learner() && member.id().equals(health.node().memberId()));
+    }
+
     /** Returns the results of the given gates in the dry run. */
     public List<GateView> gates(GateId... ids) {
         return dryRun.gates().stream()

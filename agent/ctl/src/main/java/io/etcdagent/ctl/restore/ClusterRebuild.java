@@ -9,11 +9,13 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.SourceContents;
 import io.etcdagent.protocol.SourceDetails;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -21,8 +23,10 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 
 /**
  * Restores a backup on several hosts, or rebuilds their cluster from the newest surviving data. Each step is an
@@ -97,7 +101,7 @@ public final class ClusterRebuild {
         if (plan.rebuilt() && plan.others().isEmpty()) {
             return joinOthers(plan, List.of());
         }
-        operator.showPlan(plan);
+        operator.showPlan(plan, preview(plan));
         if (!plan.obstacles().isEmpty()) {
             return new RebuildResult(Status.REFUSED, plan, plan.obstacles());
         }
@@ -148,22 +152,26 @@ public final class ClusterRebuild {
 
     /**
      * Waits for the operations that are running. The step of an interrupted run goes on, and the plan depends on it.
+     * Learners are returned last, because the first host gets the file, and becomes a voter.
      */
     private List<Host> findIdleHosts(List<Obstacle> absent) throws InterruptedException {
         List<Host> idle = new ArrayList<>();
+        List<Host> learners = new ArrayList<>();
         for (Host host : hosts) {
             try {
-                OperationView running = host.health().operation();
+                HealthReport health = host.health();
+                OperationView running = health.operation();
                 if (running != null) {
                     operator.showProgress("Waiting for the " + running.kind().wireName() + " that is running on "
                             + host.name() + ".");
                     host.await(running);
                 }
-                idle.add(host);
+                (Candidate.isLearner(health) ? learners : idle).add(host);
             } catch (HostException e) {
                 absent.add(e.obstacle());
             }
         }
+        idle.addAll(learners);
         return idle;
     }
 
@@ -189,6 +197,22 @@ public final class ClusterRebuild {
             }
         }
         return candidates;
+    }
+
+    /** Asks for the keys that the plan would change, unless it is refused for another reason than the loss of some. */
+    private Optional<RestorePreview> preview(RebuildPlan plan) {
+        if (plan.rebuilt() || plan.source().isEmpty()) {
+            return Optional.empty();
+        }
+        Optional<RestorePreview> changes = plan.obstacles().isEmpty() && request.backup() != null
+                ? Optional.of(plan.source().get().host().preview(request))
+                : Optional.empty();
+        return plan.candidates().stream()
+                .filter(Candidate::hasV2Keys)
+                .findFirst()
+                .map(candidate -> candidate.host().preview(OperationRequest.newCluster(null)))
+                .map(v2 -> changes.orElse(v2).withV2Keys(v2.v2Keys()))
+                .or(() -> changes);
     }
 
     private List<Obstacle> checkJoins(RebuildPlan plan, SourceContents contents) throws InterruptedException {
@@ -344,11 +368,21 @@ public final class ClusterRebuild {
                     Status.JOINS_REMAIN, plan, List.of(e.obstacle()), Optional.empty(), List.copyOf(remainingSteps));
         }
         List<Obstacle> obstacles = new ArrayList<>();
-        for (Host host : hostsOf(plan.others())) {
+        for (Candidate other : plan.others().stream()
+                .sorted(Comparator.comparing(Candidate::isLearner))
+                .toList()) {
+            Host host = other.host();
+            // Every voter begins as a learner, and etcd allows only one at a time, so a learner must be the last.
+            if (other.isLearner() && !obstacles.isEmpty()) {
+                obstacles.add(Obstacle.of(host, host.name() + " is a learner, and joins after the voters."));
+                continue;
+            }
             operator.showProgress("Joining " + host.name() + ".");
             try {
                 Notice notice = require(host, join, "has not joined").notice();
-                remainingSteps.addAll(host.adapt(notice == null ? List.of() : notice.next()));
+                // The only step with etcdctl is the promotion of a learner, which nobody has asked for.
+                remainingSteps.addAll(
+                        host.adapt(findSteps(notice, step -> !hasAction(step, NextStep.ActionView.ETCDCTL))));
             } catch (HostException e) {
                 obstacles.add(e.obstacle());
             }
@@ -449,12 +483,20 @@ public final class ClusterRebuild {
 
     /** Keeps the steps for a host's own tools, such as the start of a service. The others are this procedure's work. */
     private void keepShellSteps(Host host, OperationView result) {
-        remainingSteps.addAll(host.adapt(Stream.ofNullable(result.notice())
-                .flatMap(notice -> notice.next().stream())
-                .filter(step -> Stream.ofNullable(step.actions())
-                        .flatMap(List::stream)
-                        .anyMatch(action -> action.type().equals(NextStep.ActionView.SHELL)))
-                .toList()));
+        remainingSteps.addAll(
+                host.adapt(findSteps(result.notice(), step -> hasAction(step, NextStep.ActionView.SHELL))));
+    }
+
+    private static List<NextStep> findSteps(@Nullable Notice notice, Predicate<NextStep> filter) {
+        return notice == null
+                ? List.of()
+                : notice.next().stream().filter(filter).toList();
+    }
+
+    private static boolean hasAction(NextStep step, String type) {
+        return Stream.ofNullable(step.actions())
+                .flatMap(List::stream)
+                .anyMatch(action -> action.type().equals(type));
     }
 
     private static List<Host> hostsOf(List<Candidate> candidates) {

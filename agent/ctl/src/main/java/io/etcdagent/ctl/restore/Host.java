@@ -4,6 +4,7 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RestorePreview;
 import java.util.List;
 
 /** The agent of one listed host. Every call has a timeout, and retries what a restart of the agent would fail. */
@@ -23,6 +24,9 @@ public interface Host {
     interface Copy {
         void delete();
     }
+
+    /** Returns what the request would do to the keys. Never throws, because a restore must not depend on it. */
+    RestorePreview preview(OperationRequest request);
 
     /** Starts an operation at most once. After an exception, it may have been started nevertheless. */
     OperationView submit(OperationRequest request) throws HostException, InterruptedException;

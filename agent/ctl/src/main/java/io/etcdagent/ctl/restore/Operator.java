@@ -1,8 +1,10 @@
 package io.etcdagent.ctl.restore;
 
+import io.etcdagent.protocol.RestorePreview;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 
 /** The person who runs the procedure. */
 public interface Operator {
@@ -11,7 +13,7 @@ public interface Operator {
     void showProgress(String message);
 
     /** Shows the state of each host, and either what will be lost or what stands in the way. */
-    void showPlan(RebuildPlan plan);
+    void showPlan(RebuildPlan plan, Optional<RestorePreview> preview);
 
     /** Asks for the names of the members whose data is given up, and returns whether the answer has them all. */
     boolean confirmLoss(List<String> members) throws IOException;

@@ -141,11 +141,13 @@ public final class RebuildPlanner {
         return !old.clusterId().equals(source.clusterId()) && old.lists(source) && (backup || !old.hasQuorum());
     }
 
+    /** A learner has joined for good unless its join is still under way, which keeps the disruption record. */
     private RebuildPlan resume(Candidate source) {
         List<Candidate> others = candidates.stream()
                 .filter(candidate -> !candidate.clusterId().equals(source.clusterId())
                         || source.health().members().stream()
-                                .noneMatch(member -> member.name().equals(candidate.name()) && !member.learner()))
+                                .noneMatch(member -> member.name().equals(candidate.name())
+                                        && (!member.learner() || source.health().disruption() == null)))
                 .toList();
         return new RebuildPlan(
                 candidates,
@@ -254,7 +256,8 @@ public final class RebuildPlanner {
                 Comparator.comparing((Candidate candidate) -> candidate.data().revision())
                         .thenComparing(candidate -> candidate.details().condition() == SourceCondition.INTACT)
                         .thenComparing(candidate ->
-                                candidate.failed(GateId.DATA_SOURCE).isEmpty()));
+                                candidate.failed(GateId.DATA_SOURCE).isEmpty())
+                        .thenComparing(candidate -> !candidate.isLearner()));
         List<Candidate> others = candidates.stream()
                 .filter(candidate -> !candidate.equals(source))
                 .toList();
@@ -307,6 +310,18 @@ public final class RebuildPlanner {
             if (!gates.isEmpty()) {
                 obstacles.add(obstacle(candidate, "could not run a new member", gates));
             }
+        }
+        // All members have the same keys, but the source may have lost its data.
+        candidates.stream()
+                .filter(candidate -> !candidate.failed(GateId.NO_V2_DATA).isEmpty())
+                .findFirst()
+                .ifPresent(candidate -> obstacles.add(
+                        obstacle(candidate, "has keys of the v2 API", candidate.failed(GateId.NO_V2_DATA))));
+        if (source.isLearner() && backup && candidates.stream().anyMatch(Candidate::hasQuorum)) {
+            obstacles.add(Obstacle.of(
+                    source.host(),
+                    "Only " + source.name() + " has the backup. It is a learner, and would become a voter.",
+                    NextStep.manual("Copy the backup to this machine, and restore it by its path")));
         }
         return obstacles;
     }

@@ -19,6 +19,7 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.Phase;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.SourceDetails;
 import io.etcdagent.protocol.SourceDetails.SourceCondition;
 import io.etcdagent.protocol.Verdict;
@@ -40,6 +41,11 @@ class RebuildPlannerTest {
 
         @Override
         public Copy upload(OperationRequest request) {
+            throw new AssertionError("the planner performs no I/O");
+        }
+
+        @Override
+        public RestorePreview preview(OperationRequest request) {
             throw new AssertionError("the planner performs no I/O");
         }
 

@@ -21,6 +21,8 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
+import io.etcdagent.daemon.restore.RestorePreviews;
+import io.etcdagent.daemon.restore.RestoreServices;
 import io.etcdagent.daemon.restore.RollbackAcceptance;
 import io.etcdagent.daemon.restore.Uploads;
 import io.etcdagent.protocol.AcceptedRollback;
@@ -38,6 +40,7 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
@@ -67,6 +70,7 @@ public record AgentApi(
         Supplier<BackupsView> backups,
         BackupStarter backupStarter,
         Uploader uploader,
+        RestorePreviewer previewer,
         Supplier<String> metrics) {
 
     /**
@@ -80,7 +84,7 @@ public record AgentApi(
             OperationServices services,
             HealthMonitors monitors,
             HealthReports reports,
-            Uploads uploads,
+            RestoreServices restore,
             ReadBudget reads,
             EventCounters counters,
             RestartCheck restartCheck) {
@@ -106,7 +110,7 @@ public record AgentApi(
         Uploader uploader = (requestId, bytes, content) -> {
             // Otherwise the restore would cause that restart, which deletes the copy.
             restartCheck.refuseIfRestarting(OperationKind.RESTORE);
-            return uploads.receive(requestId, bytes, content);
+            return restore.uploads().receive(requestId, bytes, content);
         };
         return new AgentApi(
                 health,
@@ -119,6 +123,7 @@ public record AgentApi(
                 backups::view,
                 backups::submit,
                 uploader,
+                new RestorePreviews(host, access, restore, reads)::preview,
                 metrics::render);
     }
 
@@ -146,6 +151,12 @@ public record AgentApi(
     public interface Uploader {
         Uploads.Hold receive(String requestId, long bytes, InputStream content)
                 throws ApiException, RequestRefusedException;
+    }
+
+    /** Says what a restore would do to the keys, which can take a minute. See {@link RestorePreviews#preview}. */
+    @FunctionalInterface
+    public interface RestorePreviewer {
+        RestorePreview preview(OperationRequest request, Runnable heartbeat);
     }
 
     /** Reports the health of this node and the cluster. Does not require a quorum. */

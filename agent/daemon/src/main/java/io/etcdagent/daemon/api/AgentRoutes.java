@@ -8,6 +8,7 @@ import io.etcdagent.daemon.api.http.Response;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.daemon.api.http.Router.Method;
 import io.etcdagent.daemon.api.http.Router.Route;
+import io.etcdagent.daemon.inspect.ClientDisconnectedException;
 import io.etcdagent.daemon.inspect.DataReader.HistoryQuery;
 import io.etcdagent.daemon.inspect.DataReader.KeyQuery;
 import io.etcdagent.daemon.inspect.DataReader.KeysQuery;
@@ -44,6 +45,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
@@ -117,6 +119,7 @@ public final class AgentRoutes {
                 get(Routes.BACKUPS, request -> agent.backups().get()),
                 slow(route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup)),
                 route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
+                route(Method.GET, Routes.RESTORE_PREVIEW, Role.INSPECT, Routes.JSON, this::previewRestore),
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, Routes.JSON_LINES, AgentRoutes::keys),
                 data(Routes.KEYS + "/{key}", Routes.JSON, AgentRoutes::key),
@@ -283,8 +286,23 @@ public final class AgentRoutes {
     }
 
     private Response startBackup(Request request) throws ApiException, RequestRefusedException {
-        BackupRequest body = RequestParser.read(request, BackupRequest.class);
+        BackupRequest body = RequestParser.parseBackup(request);
         return document(202, agent.backupStarter().start(body));
+    }
+
+    /** Sends newlines before the document, which JSON allows, so that the client can tell a slow agent from a dead one. */
+    private Response previewRestore(Request request) throws ApiException {
+        OperationRequest restore = RequestParser.parsePreview(request);
+        return new Response.Body(Routes.JSON, output -> {
+            byte[] json = Messages.toBytes(agent.previewer().preview(restore, () -> {
+                try {
+                    output.write(new byte[] {'\n'}, 0, 1);
+                } catch (ClientDisconnectedException e) {
+                    throw new CancellationException(e.getMessage());
+                }
+            }));
+            output.write(json, 0, json.length);
+        });
     }
 
     /** Receives a file, and responds with a stream of heartbeats. The copy is kept until that stream ends. */

@@ -10,10 +10,8 @@ import io.etcdagent.daemon.inspect.DataReader.Query;
 import io.etcdagent.daemon.inspect.DataReader.TooManyReadsException;
 import io.etcdagent.daemon.inspect.Output;
 import io.etcdagent.protocol.Action.Call;
-import io.etcdagent.protocol.Action.ReadDatabase;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import java.nio.file.Path;
 
 /** Serves data requests and translates etcd errors into API problems. */
 final class DataApi implements AgentApi.Data {
@@ -61,19 +59,12 @@ final class DataApi implements AgentApi.Data {
                                 .withDetail("Any output above is incomplete.")
                                 .withDetail("Retry without a revision, or with a later one."),
                         e);
-            case DAMAGED -> {
-                // A file that etcd keeps writing cannot be proven damaged, but a copy can.
-                Path copy = Path.of("damaged.db");
-                yield ProblemType.CONFLICT.toException(
+            case DAMAGED ->
+                ProblemType.CONFLICT.toException(
                         Notice.of(e.getMessage())
                                 .withDetail("etcd would crash on reading those keys, as it does at its next start.")
-                                .withDetail("The health report says how to replace the data.")
-                                .withNext(NextStep.here(
-                                        "To check a copy first",
-                                        Call.of(Call.Kind.SNAPSHOT, copy.toString()),
-                                        new ReadDatabase("check", copy))),
+                                .withNext(NextStep.findCause().withPurpose("To see how to replace the data")),
                         e);
-            }
             case NOT_FOUND -> ProblemType.NOT_FOUND.toException(Notice.of(e.getMessage()), e);
             case UNREACHABLE, TIMEOUT, NO_LEADER -> {
                 if (linearizable) {

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
 import io.etcdagent.datadir.Sha256;
 import io.etcdagent.protocol.AcceptRollbackRequest;
+import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
@@ -56,10 +57,7 @@ final class RequestParser {
         require(!operation.dryRun() || operation.kind() != OperationKind.RELEASE, "A release cannot be a dry run.");
         checkReason(operation.reason());
 
-        checkRequestId(operation.requestId());
-        require(
-                !operation.restoresFile() || operation.requestId() != null,
-                "\"backup\" must be the name of a backup, unless a file was uploaded under the \"requestId\".");
+        checkBackup(operation);
         require(
                 FieldRules.isLine(operation.subject()) && FieldRules.isLine(operation.failure()),
                 "\"backup\", \"member\", \"program\" and \"failure\" must each be one line.");
@@ -124,6 +122,31 @@ final class RequestParser {
 
     static void checkRequestId(@Nullable String requestId) throws ApiException {
         require(FieldRules.isId(requestId), "\"requestId\" must be a short word of letters, digits and hyphens.");
+    }
+
+    static BackupRequest parseBackup(Request request) throws ApiException {
+        BackupRequest backup = read(request, BackupRequest.class);
+        require(
+                FieldRules.isVersion(backup.beforeUpgradeTo()),
+                "\"beforeUpgradeTo\" must be a version number, such as 3.6.17.");
+        return backup;
+    }
+
+    /** Returns the restore that a preview is for, or else a rebuild. */
+    static OperationRequest parsePreview(Request request) throws ApiException {
+        String backup = request.stringParameter("backup");
+        String requestId = request.stringParameter("requestId");
+        OperationRequest restore = OperationRequest.newCluster(backup.isEmpty() ? null : backup)
+                .withRequestId(requestId.isEmpty() ? null : requestId);
+        checkBackup(restore);
+        return restore;
+    }
+
+    private static void checkBackup(OperationRequest operation) throws ApiException {
+        checkRequestId(operation.requestId());
+        require(
+                !operation.restoresFile() || operation.requestId() != null,
+                "\"backup\" must be the name of a backup, unless a file was uploaded under the \"requestId\".");
     }
 
     static UnlockRequest parseUnlock(Request request) throws ApiException {

@@ -1,27 +1,27 @@
 package io.etcdagent.daemon.backup;
 
-import io.etcdagent.daemon.etcd.client.EtcdConnection;
-import io.etcdagent.daemon.etcd.client.EtcdException;
-import io.etcdagent.daemon.etcd.model.KvHash;
-import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.files.MountTable;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.inspect.DataReader.MemberFinder;
 import io.etcdagent.daemon.inspect.SnapshotException;
-import io.etcdagent.daemon.inspect.SnapshotFile;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.PinnedPath;
 import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.datadir.snapshot.Members;
+import io.etcdagent.datadir.snapshot.Proof;
+import io.etcdagent.datadir.snapshot.ProvenCopy;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import io.etcdagent.systemd.Command;
@@ -32,11 +32,11 @@ import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.attribute.FileTime;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
@@ -50,19 +50,17 @@ import org.slf4j.LoggerFactory;
 /**
  * Manages the backup files on this node.
  *
- * <p>Invariant: a file is renamed to its final name only after it has been verified. Old backups are deleted only right
- * after the verification of a newer backup that is from the same cluster and has the same or a higher revision. A
- * backup that is later found to be corrupt is renamed, never deleted.
+ * <p>Invariant: a file gets a name without a {@link BackupName.Mark} only after it has been verified. Old backups are deleted
+ * only right after the verification of a newer backup that is from the same cluster and has the same or a higher revision.
+ * A corrupt one is never deleted.
  */
 public class BackupFiles {
 
     private static final Logger log = LoggerFactory.getLogger(BackupFiles.class);
 
-    private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration EVICTION_TIMEOUT = Duration.ofSeconds(30);
 
     private static final Duration REHEARSAL_INTERVAL = Duration.ofDays(7);
-    private static final Duration REHEARSAL_RETRY_DELAY = Duration.ofDays(1);
 
     /** Keeps 10% of the file system free, because etcd may share it and exits when its disk is full. */
     private static final int RESERVE_DIVISOR = 10;
@@ -82,12 +80,32 @@ public class BackupFiles {
      *
      * @param startedAt the wall-clock time at which the backup started
      * @param revision the latest revision in the backup
-     * @param corrupt whether a later verification failed
      */
-    public record Backup(Path file, Instant startedAt, long revision, long bytes, boolean corrupt) {
+    public record Backup(Path file, Instant startedAt, long revision, long bytes, BackupName.Mark mark) {
+
+        public boolean corrupt() {
+            return mark == BackupName.Mark.CORRUPT;
+        }
 
         public String name() {
             return String.valueOf(file.getFileName());
+        }
+    }
+
+    /** A new backup. */
+    public record Created(Backup backup, Proof proof) {
+
+        Notice describe() {
+            String file =
+                    backup.file() + " (" + FileSize.format(backup.bytes()) + ", revision " + backup.revision() + ")";
+            String summary = switch (proof.verdict()) {
+                case VERIFIED -> "Created and verified " + file + ".";
+                case NO_QUORUM -> "Created " + file + ", which is not verified.";
+                case UNPROVEN, NO_ROOM ->
+                    "The copy is not verified. It was kept as " + backup.file() + ", and replaces no backup.";
+                case CORRUPT -> "The copy is corrupt. It was kept as " + backup.file() + ", and replaces no backup.";
+            };
+            return Notice.of(summary).withDetails(proof.remarks());
         }
     }
 
@@ -97,6 +115,7 @@ public class BackupFiles {
     private final Path directory;
     private final Volumes volumes;
     private final Path tempFile;
+    private final Path witnessFile;
     private final Retention retention;
     private final ProcessLauncher launcher;
     private final Time time;
@@ -111,6 +130,7 @@ public class BackupFiles {
         this.directory = directory;
         this.volumes = volumes;
         this.tempFile = directory.resolve("unfinished-" + host);
+        this.witnessFile = directory.resolve("unfinished-" + host + ".witness");
         this.retention = retention;
         this.launcher = launcher;
         this.time = time;
@@ -147,7 +167,7 @@ public class BackupFiles {
                             name.startedAt(),
                             name.revision(),
                             SafeFiles.readAttributes(file).size(),
-                            name.corrupt()));
+                            name.mark()));
         } catch (IOException e) {
             return Optional.empty();
         }
@@ -233,45 +253,52 @@ public class BackupFiles {
 
     /** Deletes the temporary files of a failed or interrupted backup. */
     public void deleteTempFiles() throws IOException {
-        SafeFiles.deleteIfExists(tempFile);
-        SafeFiles.deleteIfExists(tempFile.resolveSibling(tempFile.getFileName() + ".part"));
+        for (Path file : List.of(tempFile, witnessFile)) {
+            SafeFiles.deleteIfExists(file);
+            SafeFiles.deleteIfExists(file.resolveSibling(file.getFileName() + ".part"));
+        }
     }
 
     /**
-     * Creates and verifies a backup.
+     * Creates a backup, and keeps it whatever its verdict, since it may be the last one.
      *
-     * @param expectedId the member whose data the backup must contain
-     * @param deleteExpired whether to apply the retention policy afterwards
-     * @param onProgress called whenever data arrives. Verification starts after the last call
-     * @throws SnapshotException if the backup fails or is corrupt. Call {@link #deleteTempFiles} to clean up
+     * @param memberIds the members whose expired backups are deleted if it is verified, in hexadecimal
+     * @param onProgress called whenever data arrives for the backup itself
+     * @throws SnapshotException if there is no complete copy. Call {@link #deleteTempFiles} to clean up
      */
-    public Backup create(
-            EtcdConnection member, MemberId expectedId, boolean deleteExpired, Consumer<TransferProgress> onProgress)
+    public Created create(
+            MemberFinder finder, ProvenCopy.Choice choice, Set<String> memberIds, Consumer<TransferProgress> onProgress)
             throws SnapshotException {
+        Members members = new MemberSnapshots(finder, time, (file, progress) -> {
+            if (file.equals(tempFile)) {
+                onProgress.accept(progress);
+            }
+        });
         Instant startedAt = time.now();
         try {
-            deleteTempFiles();
-            MemberId actualId = member.status(CALL_TIMEOUT).memberId();
-            if (!actualId.equals(expectedId)) {
-                throw new SnapshotException("Expected member " + expectedId.hex() + " at " + member.endpoint()
-                        + ", but found " + actualId.hex() + ".");
-            }
-            long bytes = new SnapshotFile(tempFile, time).take(member, onProgress);
-            MvccStore.Info info = verifyTempFile(member);
-            Path file = directory.resolve(BackupName.format(startedAt, info.revision()));
+            Proof proof = ProvenCopy.take(members, choice, tempFile, witnessFile);
+            BackupName.Mark mark = switch (proof.verdict()) {
+                case VERIFIED -> BackupName.Mark.NONE;
+                case NO_QUORUM, UNPROVEN, NO_ROOM -> BackupName.Mark.UNVERIFIED;
+                case CORRUPT -> BackupName.Mark.CORRUPT;
+            };
+            Path file = directory.resolve(new BackupName(startedAt, proof.revision(), mark).format());
             SafeFiles.move(tempFile, file, StandardCopyOption.ATOMIC_MOVE);
             AtomicFile.syncParent(file);
             evictFromPageCache(file);
-            Backup backup = new Backup(file, startedAt, info.revision(), bytes, false);
-            if (deleteExpired) {
-                deleteExpired(backup, member);
+            Backup backup = new Backup(
+                    file,
+                    startedAt,
+                    proof.revision(),
+                    SafeFiles.readAttributes(file).size(),
+                    mark);
+            if (proof.isVerified()) {
+                deleteExpired(backup, memberIds);
+                requestRehearsal(backup);
             }
-            requestRehearsal(backup, member, info.compacted());
-            return backup;
-        } catch (EtcdException e) {
-            throw new SnapshotException("Cannot read a snapshot from etcd: " + e.getMessage(), e);
+            return new Created(backup, proof);
         } catch (IOException e) {
-            throw new SnapshotException("Cannot write to " + directory + ": " + FileErrors.describe(e), e);
+            throw new SnapshotException("No backup was written: " + FileErrors.describe(e) + ".", e);
         }
     }
 
@@ -292,66 +319,34 @@ public class BackupFiles {
         }
     }
 
-    /**
-     * Requests a restore rehearsal once a week. The request contains the key-value hash that the rehearsal hook must
-     * find in the restored backup. Hashing blocks writes on the member, so a failed attempt (for example, due to a
-     * concurrent compaction) is not retried for a day.
-     */
-    private void requestRehearsal(Backup backup, EtcdConnection member, long compactRevision) {
+    /** Names the backup in the file that the rehearsal hook reads, once a week. */
+    private void requestRehearsal(Backup backup) {
         AtomicFile request = new AtomicFile(directory.resolve("rehearsal"));
         try {
-            if (Files.exists(request.path())
-                    && Files.getLastModifiedTime(request.path())
+            if (!Files.exists(request.path())
+                    || Files.getLastModifiedTime(request.path())
                             .toInstant()
-                            .isAfter(backup.startedAt().minus(REHEARSAL_INTERVAL))) {
-                return;
+                            .isBefore(backup.startedAt().minus(REHEARSAL_INTERVAL))) {
+                request.write(backup.name() + " " + backup.revision() + "\n");
             }
-            if (!Files.exists(request.path())) {
-                request.write("");
-            }
-            // Backdate the file first, so that any failure below leads to a retry in a day. Keep its content, because
-            // the previous rehearsal may not have run yet.
-            SafeFiles.setLastModifiedTime(
-                    request.path(),
-                    FileTime.from(backup.startedAt().minus(REHEARSAL_INTERVAL).plus(REHEARSAL_RETRY_DELAY)));
-            KvHash hash =
-                    member.hashKv(backup.revision(), member.status(CALL_TIMEOUT).fullScanTimeout());
-            if (Math.max(0, hash.compactRevision()) != compactRevision) {
-                throw new IOException("the history was compacted after the backup");
-            }
-            request.write(backup.name() + " " + backup.revision() + " " + hash.hash() + "\n");
-        } catch (EtcdException | IOException e) {
-            log.info("Cannot request a restore rehearsal for {}, retrying in a day: {}", backup.name(), e.getMessage());
-        }
-    }
-
-    private MvccStore.Info verifyTempFile(EtcdConnection member) throws IOException, SnapshotException {
-        try {
-            // The checksum was verified during the download.
-            requireValid(read(tempFile, MvccStore::checkStructure));
-            return read(tempFile, MvccStore::info);
-        } catch (SnapshotException e) {
-            throw new SnapshotException(
-                    "The snapshot of " + member.endpoint() + " is corrupt and was discarded: " + e.getMessage()
-                            + ". The member's database file may be corrupt too.",
-                    e);
+        } catch (IOException e) {
+            log.warn("Cannot request a restore rehearsal for {}: {}", backup.name(), e.getMessage());
         }
     }
 
     /**
      * Deletes only backups that exceed both the count limit and the age limit, so that an incorrect clock cannot cause
-     * all backups to be deleted.
+     * all backups to be deleted. Unverified ones do not count, so that they displace no other.
      */
-    private void deleteExpired(Backup latest, EtcdConnection member) {
+    private void deleteExpired(Backup latest, Set<String> memberIds) {
         try {
-            Set<String> memberIds = member.members(CALL_TIMEOUT).members().stream()
-                    .map(clusterMember -> clusterMember.id().hex())
-                    .collect(Collectors.toSet());
-            List<Backup> candidates = list().stream()
-                    .filter(backup -> !backup.corrupt() && !backup.file().equals(latest.file()))
-                    .toList();
-            for (Backup candidate :
-                    candidates.subList(Math.min(retention.count() - 1, candidates.size()), candidates.size())) {
+            List<Backup> candidates = new ArrayList<>(list());
+            candidates.removeIf(backup -> backup.corrupt() || backup.file().equals(latest.file()));
+            candidates.removeAll(candidates.stream()
+                    .filter(backup -> backup.mark() == BackupName.Mark.NONE)
+                    .limit(retention.count() - 1L)
+                    .toList());
+            for (Backup candidate : candidates) {
                 if (candidate.startedAt().isBefore(latest.startedAt().minus(retention.age()))
                         && candidate.revision() <= latest.revision()
                         && containsAnyMember(memberIds, candidate.file())) {
@@ -359,7 +354,7 @@ public class BackupFiles {
                     log.info("Deleted expired backup {}", candidate.file());
                 }
             }
-        } catch (IOException | EtcdException e) {
+        } catch (IOException e) {
             log.warn("Cannot delete expired backups in {}: {}", directory, e.toString());
         }
     }
@@ -374,7 +369,8 @@ public class BackupFiles {
                     .map(StoredMember::id)
                     .collect(Collectors.toSet());
             return list().stream()
-                    .filter(candidate -> !candidate.corrupt() && candidate.revision() > latest.revision())
+                    .filter(candidate ->
+                            candidate.mark() == BackupName.Mark.NONE && candidate.revision() > latest.revision())
                     .filter(candidate -> containsAnyMember(memberIds, candidate.file()))
                     .toList();
         } catch (IOException | CorruptionException e) {
@@ -408,11 +404,13 @@ public class BackupFiles {
         } catch (IOException e) {
             throw new SnapshotException("Cannot read backup " + backup.file() + ": " + FileErrors.describe(e), e);
         } catch (SnapshotException e) {
-            Path corruptFile = backup.file().resolveSibling(backup.name() + BackupName.CORRUPT_SUFFIX);
+            BackupName.Mark mark = BackupName.Mark.CORRUPT;
+            Path corruptFile =
+                    backup.file().resolveSibling(new BackupName(backup.startedAt(), backup.revision(), mark).format());
             String renameNote;
             try {
                 SafeFiles.move(backup.file(), corruptFile, StandardCopyOption.ATOMIC_MOVE);
-                renameNote = " and was renamed with the suffix '" + BackupName.CORRUPT_SUFFIX + "'";
+                renameNote = " and was renamed with the suffix '" + mark.suffix() + "'";
             } catch (IOException ignored) {
                 renameNote = " and could not be renamed";
             }

@@ -38,6 +38,7 @@ public final class BackupHooks {
 
     private static final Logger log = LoggerFactory.getLogger(BackupHooks.class);
     private static final Duration POLL_INTERVAL = Duration.ofSeconds(2);
+    private static final Duration FOREIGN_RUN_INTERVAL = Duration.ofSeconds(10);
     private static final Duration IDLE_INTERVAL = Duration.ofHours(1);
     private static final Duration RETRY_DELAY = Duration.ofMinutes(5);
 
@@ -55,6 +56,9 @@ public final class BackupHooks {
 
     /** Whether a backup was created since the hooks were last listed. */
     private boolean hasNewBackup = true;
+
+    /** Whether the last list had a hook besides the rehearsal. */
+    private boolean hasCopyHooks;
 
     /** The hooks that have to run, with the earliest time for that. */
     private final SortedMap<String, Deadline> pending = new TreeMap<>();
@@ -99,6 +103,7 @@ public final class BackupHooks {
     private void schedule() {
         try {
             List<String> names = listHooks();
+            hasCopyHooks = names.stream().anyMatch(name -> !name.equals(REHEARSAL));
             pending.keySet().retainAll(names);
             errors.keySet().retainAll(names);
             names.forEach(name -> pending.putIfAbsent(name, time.after(Duration.ZERO)));
@@ -112,10 +117,14 @@ public final class BackupHooks {
         pending.remove(name);
         try {
             // An operator may have removed or disabled a hook that keeps failing.
-            if (isHook(directory.resolve(name))) {
-                running.put(name, hooks.start(name));
-            } else {
+            if (!isHook(directory.resolve(name))) {
                 errors.remove(name);
+                hasCopyHooks &= name.equals(REHEARSAL);
+            } else if (hooks.isRunning(name)) {
+                // That run is an earlier agent's, and may have missed the latest backup.
+                pending.put(name, time.after(FOREIGN_RUN_INTERVAL));
+            } else {
+                running.put(name, hooks.start(name));
             }
         } catch (UnitException e) {
             retryLater(name, e);
@@ -131,7 +140,10 @@ public final class BackupHooks {
             }
             hook.stop(STOP_TIMEOUT);
             if (!result.get().succeeded()) {
-                throw new UnitException(result.get().message());
+                Optional<String> cause =
+                        name.equals(REHEARSAL) ? hooks.readRehearsalResult("failed") : Optional.empty();
+                throw new UnitException(
+                        cause.map(text -> text + ": ").orElse("") + result.get().message());
             }
             errors.remove(name);
             log.info("Backup hook {} succeeded", directory.resolve(name));
@@ -179,6 +191,19 @@ public final class BackupHooks {
         } catch (IOException e) {
             return false;
         }
+    }
+
+    /** Returns whether there are hooks that copy, and all have succeeded in a run that began after the latest backup. */
+    boolean haveCopiedAll() {
+        return hasCopyHooks
+                && !hasNewBackup
+                && Stream.concat(pending.keySet().stream(), running.keySet().stream())
+                        .allMatch(REHEARSAL::equals);
+    }
+
+    /** Returns the name of the backup of the last successful rehearsal. */
+    Optional<String> findRehearsed() {
+        return hooks.readRehearsalResult("done").map(line -> line.split(" ", 2)[0]);
     }
 
     /** Returns the last failure of a hook, or empty once all hooks have succeeded. */

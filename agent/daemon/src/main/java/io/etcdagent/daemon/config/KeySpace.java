@@ -1,6 +1,6 @@
 package io.etcdagent.daemon.config;
 
-import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.backup.LatestBackupTracker;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
@@ -32,7 +32,7 @@ public final class KeySpace {
                 new Section(keys.preflightAnswers(), PreflightSurvey.FORMAT::read),
                 new Section(keys.diskSpaceReports(), DiskSpaceReports.FORMAT::read),
                 new Section(keys.findings(), FindingExchange.FORMAT::read),
-                new Section(keys.latestBackup(), Backups.LATEST_FORMAT::read),
+                new Section(keys.latestBackup(), LatestBackupTracker.LATEST_FORMAT::read),
                 new Section(keys.rebuild(), RebuildRecord.FORMAT::read));
     }
 }

@@ -23,7 +23,7 @@ import io.etcdagent.daemon.health.resources.NodeMonitor;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.PreflightServices;
 import io.etcdagent.daemon.operation.state.OperationStore;
-import io.etcdagent.daemon.restore.RestoredData;
+import io.etcdagent.daemon.restore.RebuildSources;
 import io.etcdagent.protocol.AgentView;
 import java.time.temporal.ChronoUnit;
 import java.util.Optional;
@@ -57,7 +57,7 @@ public record HealthMonitors(
             Backups.BackupConfig backups,
             OperationStore store,
             CachedWalReader walReader,
-            RestoredData restoredData) {
+            RebuildSources sources) {
         SettingsSource settings = host.settings();
         ClusterAccess access = cluster.access();
         SharedState shared = access.sharedState();
@@ -101,7 +101,7 @@ public record HealthMonitors(
                 cluster.inspector(),
                 preflight::checkForReport,
                 preflight.monitor()::latestReport,
-                restoredData::bestSource,
+                sources::bestSource,
                 settings::current);
         return new HealthMonitors(
                 registry,

@@ -24,6 +24,7 @@ import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Routes;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
@@ -363,7 +364,10 @@ public final class DataReader {
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         runWithPermit(() -> {
             try {
-                finder.find(member).snapshot(new SnapshotForwarder(output), SNAPSHOT_TIMEOUT, SNAPSHOT_IDLE_TIMEOUT);
+                EtcdConnection source = finder.find(member);
+                SnapshotFile.confirmRevision(source)
+                        .ifPresent(revision -> output.setHeader(Routes.CONFIRMED_REVISION, Long.toString(revision)));
+                source.snapshot(new SnapshotForwarder(output), SNAPSHOT_TIMEOUT, SNAPSHOT_IDLE_TIMEOUT);
             } catch (ClientDisconnectedException e) {
                 throw e;
             } catch (IOException e) {

@@ -68,7 +68,7 @@ public final class HeldSnapshot<T> implements SnapshotReceiver {
      * @throws DamageException if a page is corrupt or unreadable, or differs from the stream
      * @throws IOException if the file cannot be opened, or is not the member's
      */
-    static <T> T read(EtcdConnection member, Optional<Path> path, Duration timeout, MvccStore.Query<T> query)
+    public static <T> T read(EtcdConnection member, Optional<Path> path, Duration timeout, MvccStore.Query<T> query)
             throws EtcdException, IOException {
         HeldSnapshot<T> snapshot = new HeldSnapshot<>(path, query);
         try {
@@ -177,16 +177,11 @@ public final class HeldSnapshot<T> implements SnapshotReceiver {
     }
 
     private T runQuery(BoltFile database) throws DamageException, CorruptionException {
-        MvccStore.QueryResult<T> read;
         try {
-            read = MvccStore.read(database, query);
+            return MvccStore.read(database, query).requireIntact();
         } catch (IOException e) {
             // The file is open, so this is an error of the disk.
             throw new DamageException(String.valueOf(e.getMessage()), e);
         }
-        if (read.corruptions().count() > 0) {
-            throw new DamageException(read.corruptions().retained().get(0).problem(), null);
-        }
-        return read.value();
     }
 }

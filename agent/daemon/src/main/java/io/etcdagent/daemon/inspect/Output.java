@@ -16,6 +16,9 @@ public interface Output {
     /** Sets the total length. Must be called before the first write. */
     void setContentLength(long bytes);
 
+    /** Adds a header to the response. Must be called before the first write. */
+    void setHeader(String name, String value);
+
     /**
      * Sets the callback to run when the client disconnects or the response ends, replacing any previous one. The
      * callback may run immediately, on any thread, and more than once.

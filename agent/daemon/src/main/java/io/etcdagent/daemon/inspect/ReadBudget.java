@@ -51,9 +51,29 @@ public final class ReadBudget {
     public Optional<Long> measureMinimumSize(
             EtcdConnection member, MemberStatus status, Optional<Path> file, LongSupplier nanoClock)
             throws IOException {
+        return readFile(() -> measure(member, status, file, nanoClock));
+    }
+
+    /** A read of a database file. */
+    @FunctionalInterface
+    public interface FileRead<T> {
+        T run() throws IOException;
+    }
+
+    /** Returns the result of the read, or empty if other reads leave no memory for it. */
+    public <T> Optional<T> readFile(FileRead<T> read) throws IOException {
         if (!permits.tryAcquire(FILE_READ)) {
             return Optional.empty();
         }
+        try {
+            return Optional.of(read.run());
+        } finally {
+            permits.release(FILE_READ);
+        }
+    }
+
+    private static long measure(EtcdConnection member, MemberStatus status, Optional<Path> file, LongSupplier nanoClock)
+            throws IOException {
         try {
             Duration timeout = HeldSnapshot.timeoutFor(status.dbSize());
             Runnable checkDeadline = HeldSnapshot.abortAt(Deadline.after(timeout, nanoClock));
@@ -65,13 +85,11 @@ public final class ReadBudget {
                             OptionalLong.empty(), new byte[0], OptionalInt.of(0), bytes -> checkDeadline.run()));
             long keys =
                     usage.prefixes().stream().mapToLong(PrefixSizes.Size::keys).sum();
-            return Optional.of(usage.liveBytes() + keys * MIN_BYTES_PER_KEY);
+            return usage.liveBytes() + keys * MIN_BYTES_PER_KEY;
         } catch (EtcdException e) {
             throw new IOException(e.getMessage(), e);
         } catch (HeldSnapshot.AbortedException e) {
             throw new IOException("the read has timed out", e);
-        } finally {
-            permits.release(FILE_READ);
         }
     }
 }

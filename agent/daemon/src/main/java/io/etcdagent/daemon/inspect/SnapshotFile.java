@@ -10,6 +10,7 @@ import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.BoltFile;
 import io.etcdagent.datadir.backend.SnapshotChecksum;
 import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.datadir.snapshot.DiskReserve;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -20,6 +21,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.function.Consumer;
 
 /**
@@ -28,11 +30,10 @@ import java.util.function.Consumer;
  */
 public final class SnapshotFile {
 
-    /** The disk space to leave free for other writers. */
-    private static final long MIN_FREE_BYTES = 16L << 20;
+    private static final Duration CONFIRM_TIMEOUT = Duration.ofSeconds(3);
 
     /** How long a download may take: enough for 8 GiB, etcd's recommended maximum database size, at 2.5 MB/s. */
-    private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(1);
+    public static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(1);
 
     private static final Duration IDLE_TIMEOUT = Duration.ofSeconds(30);
 
@@ -45,6 +46,16 @@ public final class SnapshotFile {
         this.time = time;
         this.path = path;
         this.directory = AtomicFile.requireParent(path);
+    }
+
+    /** Waits until the member has applied every acknowledged write, and returns its revision. Empty without a quorum. */
+    public static OptionalLong confirmRevision(EtcdConnection member) {
+        try {
+            return OptionalLong.of(member.revision(CONFIRM_TIMEOUT));
+        } catch (EtcdException e) {
+            // A snapshot needs no quorum. It reports any other cause itself.
+            return OptionalLong.empty();
+        }
     }
 
     /**
@@ -141,7 +152,7 @@ public final class SnapshotFile {
             if (receivedBytes == 0) {
                 databaseBytes = length + remaining;
                 checksum = new SnapshotChecksum(databaseBytes);
-                checkFreeSpace();
+                DiskReserve.require(directory, databaseBytes);
             }
             checksum.update(chunk);
             receivedBytes += length;
@@ -154,14 +165,6 @@ public final class SnapshotFile {
                     receivedBytes,
                     databaseBytes + SnapshotChecksum.BYTES,
                     Duration.ofNanos(time.nanos() - startNanos)));
-        }
-
-        private void checkFreeSpace() throws IOException {
-            long free = Files.getFileStore(directory).getUsableSpace();
-            if (free < databaseBytes + MIN_FREE_BYTES) {
-                throw new IOException("not enough disk space: the snapshot needs " + databaseBytes + " bytes, and "
-                        + directory + " has " + free + " bytes free. Free up space or use another disk");
-            }
         }
 
         /** Verifies the size and checksum of the complete download. */

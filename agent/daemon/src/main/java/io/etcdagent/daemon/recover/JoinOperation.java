@@ -167,7 +167,8 @@ public final class JoinOperation extends MemberReplacement {
         }
         run.updateCheckpoint(checkpoint -> checkpoint.withOldDataRedundant(gateCheck.isDataRedundant()));
         JoinPlan plan = joinPlan();
-        return new ReplacementPlan(plan.deadMember().map(ReplacedMember::id).orElse(null), null, false);
+        return new ReplacementPlan(
+                plan.deadMember().map(ReplacedMember::id).orElse(null), null, plan.wasLearnerBeforeRebuild());
     }
 
     @Override

@@ -181,7 +181,11 @@ public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, 
 
     /** Starts etcd on the staged data of a single member. It opens no port, so the unit's etcd may be running. */
     public Instance startIsolated(DataDirectory data, String initialCluster) throws IOException {
-        return start(data, initialCluster, Map.of("listen-peer-urls", "unix://peer:0"));
+        // Without peers, a short election timeout only shortens the start, and the least time that a lease lasts.
+        return start(
+                data,
+                initialCluster,
+                Map.of("listen-peer-urls", "unix://peer:0", "heartbeat-interval", "10", "election-timeout", "100"));
     }
 
     /**

@@ -90,12 +90,14 @@ public final class RebuildCheck {
 
     private final OperationServices services;
     private final RestoreServices restore;
+    private final RebuildSources sources;
     private final RestoredData restoredData;
     private Optional<DataSource> stagedBackup = Optional.empty();
 
     RebuildCheck(OperationServices services, RestoreServices restore) {
         this.services = services;
         this.restore = restore;
+        this.sources = restore.sources();
         this.restoredData = restore.restoredData();
     }
 
@@ -114,8 +116,8 @@ public final class RebuildCheck {
                 .orElse(Mark.NONE);
 
         PreStopState localState = preStopState.orElseGet(() -> capturePreStopState(observation));
-        DataSource source = stagedBackup.orElseGet(() -> restoredData.sourceWithToolCheck(backup));
-        DataSource localData = backup.isPresent() ? restoredData.source(Optional.empty()) : source;
+        DataSource source = stagedBackup.orElseGet(() -> sources.sourceWithToolCheck(backup));
+        DataSource localData = backup.isPresent() ? sources.source(Optional.empty()) : source;
         Set<MemberId> memberIds = cluster.members()
                 .map(list -> list.members().stream().map(Member::id).collect(Collectors.toSet()))
                 .orElse(localData.memberIds());
@@ -132,7 +134,7 @@ public final class RebuildCheck {
         WalState walState = new WalState.NotUsed();
         if (localData.isReadable() && (backup.isEmpty() || belongsToCluster(localData, memberIds))) {
             try {
-                WalWrites wal = restoredData.readWal();
+                WalWrites wal = sources.readWal();
                 if (belongsToCluster(localData, memberIds)) {
                     clusterIndex = Math.max(clusterIndex, Math.max(wal.commitIndex(), localData.index()));
                 }
@@ -147,7 +149,7 @@ public final class RebuildCheck {
                 walState = backup.isEmpty() ? new WalState.Unreadable(FileErrors.describe(e)) : walState;
             }
         }
-        Map<URI, String> configuredPeers = restoredData.configuredPeers();
+        Map<URI, String> configuredPeers = sources.configuredPeers();
         long localRevision = Math.max(localState.revision(), localData.revision());
         return new RebuildEvidence(
                 new RebuildContext(
@@ -183,7 +185,7 @@ public final class RebuildCheck {
     }
 
     private RestoreGates.AgentUser describeUser(String name) {
-        String digest = RestoredData.digest(name);
+        String digest = RebuildSources.digest(name);
         Optional<UserDigest> present = readContents(Optional.empty(), Optional.empty()).stream()
                 .flatMap(contents -> contents.users().stream())
                 .filter(user -> user.name().equals(digest))
@@ -195,7 +197,7 @@ public final class RebuildCheck {
     /** Describes the backup or the member's data, or returns empty if it is unreadable, which the gates report. */
     Optional<SourceContents> readContents(Optional<String> backup, Optional<EtcdVersion> version) {
         try {
-            return Optional.of(restoredData.sourceContents(backup, version));
+            return Optional.of(sources.sourceContents(backup, version));
         } catch (IOException ignored) {
             return Optional.empty();
         }
@@ -216,7 +218,7 @@ public final class RebuildCheck {
                     ? record
                     : restore.replacement().inspector().readRecord(cluster);
         }
-        Optional<RebuildSource> latest = restoredData.findLatestBackup();
+        Optional<RebuildSource> latest = sources.findLatestBackup();
         SourceDetails details = new SourceDetails(
                 context.findCorruption().isPresent()
                         ? SourceCondition.CORRUPT

@@ -36,6 +36,7 @@ import io.etcdagent.daemon.restore.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.restore.RestoredData.RebuildManifest;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Shell;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -49,7 +50,6 @@ import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.SourceContents;
 import java.io.IOException;
 import java.net.URI;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -86,6 +86,7 @@ public final class RebuildOperation extends ResumableOperation {
             "The revision was not bumped (requires etcd 3.4.27+ or 3.5.10+), so watch clients may miss changes.";
 
     private final RebuildCheck check;
+    private final RebuildSources sources;
     private final RestoredData restoredData;
     private final OtherClusterDetector otherClusters;
     private final RestoreServices restore;
@@ -99,6 +100,9 @@ public final class RebuildOperation extends ResumableOperation {
     /** The first corruption found in the source data, or null if there is none or the data has not been checked yet. */
     private @Nullable String corruption;
 
+    /** Null until the first check of the gates, because it takes a read of the whole WAL. */
+    private @Nullable Boolean hasV2Keys;
+
     /** The cluster that has answered in place of the staged one, if any. The agent does not switch to it. */
     private @Nullable ClusterId otherCluster;
 
@@ -108,13 +112,11 @@ public final class RebuildOperation extends ResumableOperation {
     public RebuildOperation(OperationRun run, OperationServices services, RestoreServices restore) {
         super(run, services);
         this.check = new RebuildCheck(services, restore);
+        this.sources = restore.sources();
         this.restoredData = restore.restoredData();
         this.otherClusters = restore.replacement().otherClusters();
         this.restore = restore;
-        this.backup = restore.uploads()
-                .locate(run.request())
-                .map(Path::toString)
-                .or(() -> Optional.ofNullable(run.request().backup()));
+        this.backup = restore.uploads().locateBackup(run.request());
     }
 
     @Override
@@ -202,6 +204,7 @@ public final class RebuildOperation extends ResumableOperation {
     private void stageBackup(RebuildEvidence evidence)
             throws OperationAbortedException, IOException, InterruptedException {
         restore(evidence);
+        restoredData.shortenLeases();
         GateView canRunEtcd =
                 RecoverGates.checkEtcdBinary(restore.replacement().stagingEtcd().check());
         if (canRunEtcd.passed()) {
@@ -211,6 +214,10 @@ public final class RebuildOperation extends ResumableOperation {
         } else {
             // The cluster is down anyway, and the restore tool is all that a rebuild needs.
             run.reportProgress("not testing the restored data, because the agent cannot run this host's etcd");
+            if (restoredData.countShortLeases() > 0) {
+                run.reportProgress(
+                        "the backup's locks will exist for the first seconds, so stop their clients until then");
+            }
         }
     }
 
@@ -225,7 +232,7 @@ public final class RebuildOperation extends ResumableOperation {
         RestoreGates.HostProfile host = check.describeHost();
         SourceContents contents = backup.isPresent()
                 ? restoredData.stagedContents(host.version())
-                : restoredData.sourceContents(backup, host.version());
+                : sources.sourceContents(backup, host.version());
         refuseIfAnyFails(RestoreGates.checkFit(
                 contents, host, /* joins= */ false, GateStage.withoutLock(run).overrides()));
         return contents;
@@ -257,7 +264,7 @@ public final class RebuildOperation extends ResumableOperation {
                 evidence = requireGates(parameters, Optional.empty());
             }
             stopEtcd();
-            List<String> fingerprint = restoredData.fingerprint();
+            List<String> fingerprint = sources.fingerprint();
             if (backup.isEmpty()) {
                 checkIntegrity();
                 // The database file is final only after the stop.
@@ -270,7 +277,10 @@ public final class RebuildOperation extends ResumableOperation {
                     fingerprint,
                     evidence.context().source().revision(),
                     evidence.context().lag().sourceIndex().orElse(0),
-                    restoredData.stagedInfo().revision(),
+                    // The end of a lease raises the revision too, which must not pass for a bump.
+                    restoredData.canBumpRevision()
+                            ? restoredData.stagedInfo().revision()
+                            : evidence.context().source().revision(),
                     restoredData.stagedClusterId().hex());
             restoredData.writeRecord(
                     toRecord(manifest, evidence.context().source().digest()));
@@ -296,14 +306,19 @@ public final class RebuildOperation extends ResumableOperation {
 
     private void checkBackup() throws InterruptedException {
         // The data-source gate reports a backup that cannot be opened.
-        if (backup.isPresent() && restoredData.source(backup).isReadable()) {
+        if (backup.isPresent() && sources.source(backup).isReadable()) {
             checkIntegrity();
+            // Wrong values leave the pages and the checksum intact. Only the comparison at that time has shown them.
+            if (corruption == null
+                    && String.valueOf(run.request().backup()).endsWith(BackupName.Mark.CORRUPT.suffix())) {
+                corruption = "its name says that it has failed a verification";
+            }
         }
     }
 
     private void checkIntegrity() throws InterruptedException {
         run.callWithHeartbeat(
-                "check", () -> corruption = restoredData.findCorruption(backup).orElse(null));
+                "check", () -> corruption = sources.findCorruption(backup).orElse(null));
     }
 
     private void stopEtcd() throws OperationAbortedException, InterruptedException {
@@ -351,7 +366,7 @@ public final class RebuildOperation extends ResumableOperation {
     /** Aborts the rebuild if etcd is running, or if its data has changed since the new data was staged. */
     private void requireEtcdNotStarted(RebuildManifest manifest)
             throws OperationAbortedException, UnitException, IOException {
-        if (!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())) {
+        if (!localEtcd.unit().state().isDown() || !sources.fingerprint().equals(manifest.fingerprint())) {
             throw OperationAbortedException.failed(Notice.of(
                             "etcd was started after the new data was staged and may have accepted writes.")
                     .withNext(NextStep.here(
@@ -399,6 +414,10 @@ public final class RebuildOperation extends ResumableOperation {
         if (backup.isPresent() && source.isReadable()) {
             gates.add(RestoreGates.sameCluster(source.members(), evidence.presentMembers(), overrides));
         }
+        if (hasV2Keys == null) {
+            hasV2Keys = !sources.findV2Keys(run.time()).isEmpty();
+        }
+        gates.add(RestoreGates.noV2Data(hasV2Keys, overrides));
         gates.addAll(services.gates().checkHost(GateStage.withoutLock(run)));
         if (Gate.failed(gates).isEmpty()) {
             gates.add(RebuildGates.checkLoss(evidence.context(), run.node().memberName(), run.request()));
@@ -630,7 +649,7 @@ public final class RebuildOperation extends ResumableOperation {
         checkBackup();
         if (backup.isEmpty()
                 && localEtcd.unit().findState().filter(UnitState::isDown).isPresent()
-                && restoredData.source(backup).isReadable()) {
+                && sources.source(backup).isReadable()) {
             checkIntegrity();
         }
         RebuildEvidence evidence = collectEvidence(backup, Optional.empty());

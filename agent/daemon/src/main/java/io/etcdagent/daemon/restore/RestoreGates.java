@@ -127,6 +127,17 @@ final class RestoreGates {
         return pass("The data has the agent's user " + user.name() + ".");
     }
 
+    /** Asks for a consent of its own, since the member's name does not tell an operator that a whole API's data goes. */
+    static GateView noV2Data(boolean hasV2Keys, Set<GateId> overrides) {
+        GateResult result = hasV2Keys
+                ? fail(
+                                "The keys of the v2 API would be lost: etcd's restore tool keeps only those of v3.",
+                                "Its clients, such as Patroni with \"etcd:\", would find no keys. Override this gate only if they can create them again.")
+                        .withRetry(RetryOption.override(GateId.NO_V2_DATA))
+                : pass("No keys of the v2 API were found.");
+        return result.toView(GateId.NO_V2_DATA, false, overrides);
+    }
+
     /**
      * Passes if a backup is of the cluster that it would replace. A database file has no cluster ID. Member IDs change
      * with each rebuild or replacement, and staging clusters often have the same names, so the peer URLs count too.

@@ -6,16 +6,16 @@ import io.etcdagent.daemon.recover.ReplacementServices;
 import java.nio.file.Path;
 
 /** What the operations of a restore or a rebuild need in addition to {@code OperationServices}. */
-public record RestoreServices(ReplacementServices replacement, RestoredData restoredData, Uploads uploads) {
+public record RestoreServices(
+        ReplacementServices replacement, RebuildSources sources, RestoredData restoredData, Uploads uploads) {
 
     /** Creates the services. Must be called before the listeners open, while every uploaded file is still a leftover. */
     public static RestoreServices create(
             HostContext host, ReplacementServices replacement, Path backupDirectory, EtcdTool tool) {
         Uploads uploads = new Uploads(host.stateDirectory(), host.time());
         uploads.deleteAll();
+        RebuildSources sources = new RebuildSources(host.settings().current(), backupDirectory, tool);
         return new RestoreServices(
-                replacement,
-                new RestoredData(host.settings().current(), host.stateDirectory(), backupDirectory, tool),
-                uploads);
+                replacement, sources, new RestoredData(sources, host.stateDirectory(), tool), uploads);
     }
 }

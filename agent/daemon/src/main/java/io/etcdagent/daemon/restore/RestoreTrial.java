@@ -6,7 +6,10 @@ import io.etcdagent.daemon.recover.StagingEtcd;
 import java.io.IOException;
 import java.time.Duration;
 
-/** Proves that this host's etcd can run a staged backup, and shrinks one that has reached the quota. */
+/**
+ * Proves that this host's etcd can run a staged backup, and shrinks one that has reached the quota. The backup's {@link
+ * ShortLeases} expire meanwhile, where no client can renew them or read their keys.
+ */
 final class RestoreTrial {
 
     /** How long the trial may take: enough for etcd to load and compact 8 GiB, the largest recommended database. */
@@ -38,7 +41,7 @@ final class RestoreTrial {
                 stagingEtcd.startIsolated(restoredData.data(), restoredData.initialCluster())) {
             Deadline deadline = run.time().after(TIMEOUT);
             // The restore tool marks the history as compacted, and etcd deletes it after its start.
-            while (!etcd.isReady() || (tooLarge && !isCompacted())) {
+            while (!etcd.isReady() || !isDone(tooLarge)) {
                 if (!etcd.isRunning() || deadline.isExpired()) {
                     run.events().reportOutput("etcd", etcd.lastMessage());
                     throw new IOException("This host's etcd cannot run the restored data: it "
@@ -55,9 +58,10 @@ final class RestoreTrial {
         }
     }
 
-    private boolean isCompacted() {
+    private boolean isDone(boolean awaitsCompaction) {
         try {
-            return restoredData.stagedInfo().compactionFinished();
+            return restoredData.countShortLeases() == 0
+                    && (!awaitsCompaction || restoredData.stagedInfo().compactionFinished());
         } catch (IOException ignored) {
             // During the compaction, the file can change too quickly to be read.
             return false;

@@ -138,8 +138,18 @@ public final class Uploads {
         return Notice.of("The file was not copied. Nothing was changed.").withDetail(cause);
     }
 
+    /** Returns the name of the request's backup, or the path of its uploaded copy. Empty for a rebuild. */
+    Optional<String> locateBackup(OperationRequest request) {
+        return locate(request).map(Path::toString).or(() -> Optional.ofNullable(request.backup()));
+    }
+
+    /** Returns an unused path. If the caller does not get to delete the file, the next start of the agent does. */
+    Path newTemporaryFile() {
+        return fileOf(time.randomUuid().toString());
+    }
+
     /** Returns where the copy for a request is, if it has one. Returns empty unless the request names a file. */
-    Optional<Path> locate(OperationRequest request) {
+    private Optional<Path> locate(OperationRequest request) {
         return request.restoresFile() ? Optional.of(fileOf(String.valueOf(request.requestId()))) : Optional.empty();
     }
 

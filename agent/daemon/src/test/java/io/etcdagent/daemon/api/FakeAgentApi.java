@@ -6,6 +6,7 @@ import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Response;
 import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.daemon.inspect.ClientDisconnectedException;
+import io.etcdagent.daemon.inspect.DataReader;
 import io.etcdagent.daemon.inspect.DataReader.Query;
 import io.etcdagent.daemon.inspect.Output;
 import io.etcdagent.daemon.operation.engine.IdempotencyKey;
@@ -27,6 +28,7 @@ import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.Verdict;
 import java.util.List;
@@ -115,6 +117,7 @@ public final class FakeAgentApi
                 () -> Samples.BACKUPS,
                 request -> Samples.BACKUPS,
                 (requestId, bytes, content) -> uploader.receive(requestId, bytes, content),
+                (request, heartbeat) -> Samples.RESTORE_PREVIEW,
                 () -> Samples.METRICS);
         return new AgentRoutes(api).routes();
     }
@@ -227,6 +230,9 @@ public final class FakeAgentApi
 
     @Override
     public void execute(Query query, Output output) throws ApiException, ClientDisconnectedException {
+        if (query instanceof DataReader.SnapshotQuery) {
+            output.setHeader(Routes.CONFIRMED_REVISION, "41");
+        }
         queries.add(query);
         onQuery.run(output);
     }

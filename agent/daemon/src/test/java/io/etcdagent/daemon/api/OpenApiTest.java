@@ -173,7 +173,7 @@ class OpenApiTest {
                     // These only describe the kinds.
                     .filter(type -> type != OperationField.class && type != OperationKind.Trait.class)
                     // This is sent as a string.
-                    .filter(type -> type != BackupName.class);
+                    .filter(type -> type.getNestHost() != BackupName.class);
         } catch (IOException | ClassNotFoundException e) {
             throw new AssertionError(e);
         }

@@ -22,6 +22,7 @@ import io.etcdagent.protocol.HealthReport.UnitView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -30,6 +31,7 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RepairAction;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -57,9 +59,28 @@ public final class Samples {
             "/var/lib/etcd-agent/backups",
             21_600L,
             new LatestBackup("7c37f7dc10558fae", "etcd-1", "host1", "etcd-20261123T030000Z-r41.db", 60),
-            List.of(new BackupView("etcd-20261123T030000Z-r41.db", TIME, 41, 20_512, false)),
-            new BackupTask(TIME, OperationState.RUNNING, "creating a backup", null),
-            null);
+            List.of(new BackupView(
+                    "etcd-20261123T030000Z-r41.db",
+                    TIME,
+                    41,
+                    20_512,
+                    false,
+                    BackupsView.BackupReason.UPGRADE,
+                    "3.6.17",
+                    true,
+                    true,
+                    false)),
+            new BackupTask(TIME, OperationState.RUNNING, "creating a backup", null, false, null),
+            List.of(new BackupTask(TIME, OperationState.FAILED, "No room.", null, false, Notice.of("No room."))),
+            null,
+            List.of(new BackupsView.BackupSource("7c37f7dc10558fae", "etcd-1")),
+            3);
+    static final RestorePreview RESTORE_PREVIEW = new RestorePreview(
+            List.of(new RestorePreview.PrefixChanges("/registry/pods/", 3, 2, 1)),
+            RestorePreview.AccessChange.TURNED_OFF,
+            null,
+            2,
+            List.of("/service"));
     private static final List<AgentView> AGENTS = List.of(new AgentView(
             "7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, Map.of("guard", "on"), List.of("disk-free")));
 

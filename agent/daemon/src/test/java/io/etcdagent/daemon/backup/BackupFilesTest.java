@@ -9,18 +9,19 @@ import io.etcdagent.daemon.backup.BackupFiles.Backup;
 import io.etcdagent.daemon.backup.BackupFiles.Retention;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnection.SnapshotReceiver;
+import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.ClusterId;
-import io.etcdagent.daemon.etcd.model.KvHash;
-import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.inspect.SnapshotException;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.datadir.backend.MvccStore;
+import io.etcdagent.datadir.snapshot.Members;
+import io.etcdagent.datadir.snapshot.ProvenCopy;
 import io.etcdagent.datadir.testing.StoreWriter;
+import io.etcdagent.protocol.BackupName;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.lang.reflect.Proxy;
@@ -54,11 +55,7 @@ class BackupFilesTest {
     private Instant now = Instant.parse("2026-12-01T00:00:00Z");
     private BackupFiles files;
 
-    /** The compact revision that the fake member reports with its hash. */
-    private long compactRevision = -1;
-
-    private int hashCalls;
-
+    private boolean hasQuorum = true;
     private byte[] database =
             new StoreWriter().member(MEMBER.hex()).put("a", "1").put("b", "2").write();
 
@@ -79,17 +76,16 @@ class BackupFilesTest {
                 new Class<?>[] {EtcdConnection.class},
                 (proxy, method, arguments) -> switch (method.getName()) {
                     case "endpoint" -> URI.create("http://127.0.0.1:2379");
-                    case "hashKv" -> {
-                        hashCalls++;
-                        yield new KvHash(4_000_000_001L, compactRevision, (Long) arguments[0]);
+                    case "revision" -> {
+                        if (!hasQuorum) {
+                            throw new EtcdException(EtcdException.Kind.NO_LEADER, "no leader");
+                        }
+                        yield 1L;
                     }
                     case "status" ->
                         ClusterFixture.status(memberId)
                                 .clusterId(new ClusterId(1))
                                 .build();
-                    case "members" ->
-                        new MemberList(
-                                new ClusterId(1), List.of(new Member(memberId, "m1", List.of(), List.of(), false)));
                     case "snapshot" -> {
                         SnapshotReceiver receiver = (SnapshotReceiver) arguments[0];
                         receiver.accept(ByteBuffer.wrap(database), 0);
@@ -104,7 +100,16 @@ class BackupFilesTest {
     }
 
     private Backup createBackup() throws SnapshotException {
-        return files.create(fakeMember(), memberId, true, progress -> {});
+        return create(memberId, Set.of(memberId.hex())).backup();
+    }
+
+    private BackupFiles.Created create(MemberId expected, Set<String> membersWithExpiry) throws SnapshotException {
+        Members.Member source = new Members.Member(expected.hex(), "m1");
+        return files.create(
+                member -> fakeMember(),
+                new ProvenCopy.Choice(List.of(source), 1, source, false),
+                membersWithExpiry,
+                progress -> {});
     }
 
     private long countFiles() throws IOException {
@@ -177,30 +182,44 @@ class BackupFilesTest {
 
     /** The checksum is valid, so only the structural check finds the corruption. */
     @Test
-    void create_corruptDatabase_failsAndKeepsExistingBackups() throws Exception {
+    void create_corruptDatabase_isMarkedAndKeepsExistingBackups() throws Exception {
         Backup validBackup = createBackup();
         now = now.plus(HOUR.multipliedBy(10));
         for (int offset = 3 * 4096; offset < 3 * 4096 + 16; offset++) {
             database[offset] = (byte) ~database[offset];
         }
 
-        String message =
-                assertThrows(SnapshotException.class, this::createBackup).getMessage();
+        Backup corrupt = createBackup();
 
-        assertTrue(message.startsWith("The snapshot of http://127.0.0.1:2379 is corrupt and was discarded: "), message);
-        assertEquals(List.of(validBackup), files.list());
-        files.deleteTempFiles();
-        assertEquals(1, countFiles());
+        assertEquals("etcd-20261201T100000Z-r0.db.corrupt", corrupt.name());
+        assertEquals(List.of(corrupt, validBackup), files.list());
+    }
+
+    @Test
+    void create_unverifiedCopies_neitherDeleteNorDisplaceBackups() throws Exception {
+        Backup first = createBackup();
+        now = now.plus(HOUR);
+        Backup second = createBackup();
+        hasQuorum = false;
+        for (int day = 0; day < 3; day++) {
+            now = now.plus(HOUR.multipliedBy(24));
+            assertEquals(BackupName.Mark.UNVERIFIED, createBackup().mark());
+        }
+        assertTrue(files.list().containsAll(List.of(first, second)));
+
+        hasQuorum = true;
+        now = now.plus(HOUR.multipliedBy(24));
+        Backup third = createBackup();
+
+        assertEquals(List.of(third, second), files.list());
     }
 
     @Test
     void create_unexpectedMember_fails() {
-        String message = assertThrows(
-                        SnapshotException.class,
-                        () -> files.create(fakeMember(), new MemberId(8), true, progress -> {}))
+        String message = assertThrows(SnapshotException.class, () -> create(new MemberId(8), Set.of()))
                 .getMessage();
 
-        assertEquals("Expected member 8 at http://127.0.0.1:2379, but found 7.", message);
+        assertEquals("No backup was written: expected member 8 at http://127.0.0.1:2379, but found 7.", message);
     }
 
     @Test
@@ -225,7 +244,7 @@ class BackupFilesTest {
     @Test
     void create_deletionDisabled_keepsAllBackups() throws Exception {
         for (int day = 0; day < 5; day++) {
-            files.create(fakeMember(), MEMBER, false, progress -> {});
+            create(MEMBER, Set.of());
             now = now.plus(HOUR.multipliedBy(24));
         }
 
@@ -296,7 +315,7 @@ class BackupFilesTest {
         now = Instant.now();
         Backup first = createBackup();
         String request = Files.readString(rehearsalFile());
-        assertEquals(first.name() + " 3 4000000001\n", request);
+        assertEquals(first.name() + " 3\n", request);
 
         now = now.plus(HOUR.multipliedBy(24 * 6));
         createBackup();
@@ -304,23 +323,7 @@ class BackupFilesTest {
 
         now = now.plus(HOUR.multipliedBy(25));
         Backup next = createBackup();
-        assertEquals(next.name() + " 3 4000000001\n", Files.readString(rehearsalFile()));
-    }
-
-    /** Hashing blocks writes on the member, so it must not be retried with every backup. */
-    @Test
-    void create_hashUnusable_retriesRehearsalAfterOneDay() throws Exception {
-        compactRevision = 2;
-        createBackup();
-        now = now.plus(HOUR.multipliedBy(23));
-        createBackup();
-        assertEquals(1, hashCalls);
-        assertEquals("", Files.readString(rehearsalFile()), "no rehearsal is requested after a concurrent compaction");
-
-        compactRevision = -1;
-        now = now.plus(HOUR);
-        Backup next = createBackup();
-        assertEquals(next.name() + " 3 4000000001\n", Files.readString(rehearsalFile()));
+        assertEquals(next.name() + " 3\n", Files.readString(rehearsalFile()));
     }
 
     @Test

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.backup;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
@@ -109,6 +110,25 @@ class BackupHooksTest {
         poll(hooks, 2);
 
         assertEquals(List.of("rehearsal", "rsync"), runner.startedHooks());
+    }
+
+    @Test
+    void haveCopiedAll_onlyAfterEveryCopyingHookHasRunSinceTheBackup() throws IOException {
+        createExecutable("rehearsal");
+        BackupHooks hooks = newBackupHooks();
+        poll(hooks, 3);
+        assertFalse(hooks.haveCopiedAll(), "the rehearsal copies nothing");
+
+        createExecutable("rsync");
+        createExecutable("s3");
+        hooks.scheduleAll();
+        poll(hooks, 2);
+        assertFalse(hooks.haveCopiedAll());
+        hooks.scheduleAll();
+        poll(hooks, 1);
+        assertFalse(hooks.haveCopiedAll(), "both have begun before the second backup");
+        poll(hooks, 2);
+        assertTrue(hooks.haveCopiedAll());
     }
 
     @Test

@@ -36,7 +36,7 @@ final class BackupIT {
     }
 
     private BackupTask runBackupTask(boolean verify) throws Exception {
-        agent.client().startBackup(new BackupRequest(verify));
+        agent.client().startBackup(new BackupRequest(verify, null));
         BackupsView backups = Await.until(
                 "the task finishes",
                 TIMEOUT,

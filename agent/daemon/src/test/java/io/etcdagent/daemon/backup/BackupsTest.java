@@ -6,36 +6,43 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.etcdagent.daemon.cluster.assessment.LocalNode;
+import io.etcdagent.daemon.backup.BackupFiles.Backup;
+import io.etcdagent.daemon.backup.BackupFiles.Created;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
-import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
-import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.inspect.DataReader;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.daemon.testing.FakeHooks;
+import io.etcdagent.daemon.testing.FakeTime;
+import io.etcdagent.datadir.snapshot.Members;
+import io.etcdagent.datadir.snapshot.Proof;
+import io.etcdagent.datadir.snapshot.ProvenCopy;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.BackupsView;
 import io.etcdagent.protocol.BackupsView.BackupTask;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.transfer.TransferProgress;
-import java.lang.reflect.Proxy;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
@@ -55,8 +62,8 @@ class BackupsTest {
         Optional<String> lastMemberId =
                 lastMember > 0 ? Optional.of(id(lastMember).hex()) : Optional.empty();
         return IntStream.rangeClosed(1, 3)
-                .mapToObj(local ->
-                        Backups.rank(cluster.local(Optional.of(id(local))).cluster(), lastMemberId))
+                .mapToObj(local -> BackupCandidates.rank(
+                        cluster.local(Optional.of(id(local))).cluster(), lastMemberId))
                 .toList();
     }
 
@@ -97,19 +104,41 @@ class BackupsTest {
     }
 
     @Test
-    void findSubstitute_onlyIfLocalMemberCannotBeBackedUp() {
-        assertEquals(Optional.of(id(3)), substituteForM2(ClusterFixture.of(3).unreachable(2)));
-        assertEquals(Optional.of(id(3)), substituteForM2(ClusterFixture.of(3).learner(2)));
-        assertEquals(
-                Optional.of(id(3)),
-                substituteForM2(ClusterFixture.of(3).rolledBack(2).readFails(2)));
-        assertEquals(Optional.empty(), substituteForM2(ClusterFixture.of(3)));
-        assertEquals(Optional.empty(), substituteForM2(ClusterFixture.of(3).readFails(2)));
+    void choose_localMemberComesFirstUnlessItDoesNotServeSoundData() {
+        assertEquals(List.of("m2", "m3", "m1"), sourcesOnM2(ClusterFixture.of(3)));
+        for (ClusterFixture cluster : List.of(
+                ClusterFixture.of(3).unreachable(2),
+                ClusterFixture.of(3).learner(2),
+                ClusterFixture.of(3).rolledBack(2),
+                ClusterFixture.of(3).readFails(2))) {
+            assertEquals(List.of("m3", "m1"), sourcesOnM2(cluster));
+        }
     }
 
-    private static Optional<MemberId> substituteForM2(ClusterFixture cluster) {
-        return Backups.findSubstitute(cluster.local(Optional.of(id(2))).cluster())
-                .map(Member::id);
+    private static List<String> sourcesOnM2(ClusterFixture cluster) {
+        return BackupCandidates.choose(cluster.local(Optional.of(id(2))).cluster()).serving().stream()
+                .map(Members.Member::name)
+                .toList();
+    }
+
+    @Test
+    void submit_backupHasBegun_queuesOneMoreForAllLaterCallers() throws Exception {
+        AtomicLong seconds = new AtomicLong();
+        BackupTasks tasks =
+                new BackupTasks(new FakeTime(() -> 0, () -> Instant.ofEpochSecond(seconds.incrementAndGet())));
+        String first = tasks.submit(BackupRequest.CREATE).get(0).id();
+        tasks.start();
+
+        String second = tasks.submit(BackupRequest.CREATE).get(0).id();
+        String third = tasks.submit(new BackupRequest(false, "3.6.17")).get(0).id();
+        tasks.finish(OperationState.SUCCEEDED, Notice.of("Done."), "first.db", true);
+
+        assertNotEquals(first, second);
+        assertEquals(second, third);
+        assertEquals(
+                Arrays.asList(null, "first.db"),
+                tasks.list().stream().map(BackupTask::file).toList());
+        assertEquals(Optional.of(new BackupRequest(false, "3.6.17")), tasks.start());
     }
 
     /** If the two requests were merged, a client would receive the result of the wrong type of request. */
@@ -117,11 +146,11 @@ class BackupsTest {
     void submit_otherRequestTypeRunning_isRefused() throws Exception {
         for (boolean verify : new boolean[] {true, false}) {
             Backups backups = newBackups(new PausingFiles());
-            BackupsView view = backups.submit(new BackupRequest(verify));
-            assertEquals(view, backups.submit(new BackupRequest(verify)));
+            BackupsView view = backups.submit(new BackupRequest(verify, null));
+            assertEquals(view, backups.submit(new BackupRequest(verify, null)));
 
             RequestRefusedException exception =
-                    assertThrows(RequestRefusedException.class, () -> backups.submit(new BackupRequest(!verify)));
+                    assertThrows(RequestRefusedException.class, () -> backups.submit(new BackupRequest(!verify, null)));
 
             assertEquals(RequestRefusedException.Reason.CONFLICT, exception.reason());
             assertEquals(
@@ -134,7 +163,7 @@ class BackupsTest {
     void view_afterTransfer_doesNotRevertToInitialMessage() throws Exception {
         PausingFiles files = new PausingFiles();
         try (Backups backups = newBackups(files)) {
-            BackupTask initial = backups.submit(new BackupRequest(false)).task();
+            BackupTask initial = backups.submit(BackupRequest.CREATE).task();
             backups.start();
             try {
                 assertTrue(files.paused.await(1, TimeUnit.MINUTES));
@@ -163,13 +192,15 @@ class BackupsTest {
         }
 
         @Override
-        public Backup create(
-                EtcdConnection member,
-                MemberId expectedId,
-                boolean deleteExpired,
+        public Created create(
+                DataReader.MemberFinder members,
+                ProvenCopy.Choice choice,
+                Set<String> memberIds,
                 Consumer<TransferProgress> onProgress) {
             onProgress.accept(new TransferProgress(1, 1, Duration.ZERO));
-            return new Backup(DIRECTORY.resolve("etcd.db"), Instant.EPOCH, 1, 1, false);
+            return new Created(
+                    new Backup(DIRECTORY.resolve("etcd.db"), Instant.EPOCH, 1, 1, BackupName.Mark.NONE),
+                    new Proof(Proof.Verdict.VERIFIED, choice.fallback(), 1, List.of(), Optional.empty()));
         }
 
         @Override
@@ -188,26 +219,23 @@ class BackupsTest {
         SharedState cache = new SharedState(etcd, keys, callTimeout, callTimeout, time);
         return new Backups(
                 new Backups.BackupConfig(Optional.empty(), false, DIRECTORY, RETENTION),
-                files,
+                new BackupTaker(
+                        files,
+                        member -> {
+                            throw new UnsupportedOperationException();
+                        },
+                        procedure -> List.of(),
+                        problem -> {},
+                        time),
                 new BackupHooks(DIRECTORY, new FakeHooks(), time),
-                member -> (EtcdConnection) Proxy.newProxyInstance(
-                        EtcdConnection.class.getClassLoader(),
-                        new Class<?>[] {EtcdConnection.class},
-                        (proxy, method, arguments) -> {
-                            throw new UnsupportedOperationException(method.getName());
-                        }),
-                procedure -> List.of(),
-                () -> ClusterFixture.of(1).cluster(),
-                () -> Optional.of(new LocalNode(ClusterFixture.CLUSTER_ID, id(1), "m1", "host1")),
-                etcd,
-                cache,
-                "host1",
-                keys,
-                time);
+                new BackupNotes(DIRECTORY),
+                new LatestBackupTracker(etcd, cache, "host1", keys, time),
+                () -> ClusterFixture.of(1).cluster());
     }
 
     @Test
     void rank_singleMember_isAlwaysFirst() {
-        assertEquals(OptionalInt.of(0), Backups.rank(ClusterFixture.of(1).cluster(), Optional.of(id(1).hex())));
+        assertEquals(
+                OptionalInt.of(0), BackupCandidates.rank(ClusterFixture.of(1).cluster(), Optional.of(id(1).hex())));
     }
 }

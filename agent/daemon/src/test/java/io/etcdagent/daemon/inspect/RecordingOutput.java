@@ -36,6 +36,9 @@ final class RecordingOutput implements Output {
     public void setContentLength(long length) {}
 
     @Override
+    public void setHeader(String name, String value) {}
+
+    @Override
     public synchronized void write(byte[] source, int offset, int length) throws ClientDisconnectedException {
         listener.beforeWrite(writes++);
         bytes.write(source, offset, length);

@@ -346,7 +346,7 @@ final class RebuildIT {
 
     /** Takes a backup on the first node and returns its file name. */
     private String backUp() throws AgentException {
-        first.client().startBackup(new BackupRequest(false));
+        first.client().startBackup(BackupRequest.CREATE);
         BackupsView view = Await.until(
                 "the backup has finished",
                 TIMEOUT,

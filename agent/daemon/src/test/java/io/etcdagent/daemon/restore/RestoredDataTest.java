@@ -27,6 +27,7 @@ import org.junit.jupiter.api.io.TempDir;
 /** Tests the on-disk state of a rebuild. {@code RebuildIT} covers the restore with etcd's own tool. */
 class RestoredDataTest {
 
+    private static final EtcdTool NO_TOOL = new EtcdTool(List.of(), new ProcessLauncher());
     private static final String SUFFIX = "removed-op-1";
 
     @TempDir
@@ -35,6 +36,10 @@ class RestoredDataTest {
     private final Map<String, String> settings = new HashMap<>();
 
     private RestoredData restoredData() {
+        return new RestoredData(sources(), directory, NO_TOOL);
+    }
+
+    private RebuildSources sources() {
         settings.put("data-dir", directory.resolve("data").toString());
         settings.put("name", "m1");
         settings.put("initial-advertise-peer-urls", "http://127.0.0.1:2380");
@@ -45,11 +50,7 @@ class RestoredDataTest {
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty());
-        return new RestoredData(
-                Optional.of(member),
-                directory,
-                directory.resolve("backups"),
-                new EtcdTool(List.of(), new ProcessLauncher()));
+        return new RebuildSources(Optional.of(member), directory.resolve("backups"), NO_TOOL);
     }
 
     private void write(String file, String content) throws IOException {
@@ -85,16 +86,16 @@ class RestoredDataTest {
 
     @Test
     void fingerprint_changesWhenDataIsCreatedOrModified() throws IOException {
-        List<String> withoutData = restoredData().fingerprint();
+        List<String> withoutData = sources().fingerprint();
         write("data/member/wal/0000000000000000-0000000000000000.wal", "log");
         write("data/member/snap/db", "old");
-        List<String> withData = restoredData().fingerprint();
-        assertEquals(withData, restoredData().fingerprint());
+        List<String> withData = sources().fingerprint();
+        assertEquals(withData, sources().fingerprint());
 
         Files.setLastModifiedTime(directory.resolve("data/member/snap/db"), FileTime.fromMillis(1));
 
         assertNotEquals(withoutData, withData);
-        assertNotEquals(withData, restoredData().fingerprint());
+        assertNotEquals(withData, sources().fingerprint());
     }
 
     @Test
@@ -122,7 +123,7 @@ class RestoredDataTest {
 
     @Test
     void source_missingDatabase_reportsPath() {
-        String error = restoredData().source(Optional.empty()).error().orElseThrow();
+        String error = sources().source(Optional.empty()).error().orElseThrow();
 
         assertTrue(error.contains(directory.resolve("data/member/snap/db") + " does not exist"), error);
     }
@@ -131,7 +132,7 @@ class RestoredDataTest {
     void findCorruption_invalidFile_reportsPath() throws IOException {
         write("data/member/snap/db", "old");
 
-        String corruption = restoredData().findCorruption(Optional.empty()).orElseThrow();
+        String corruption = sources().findCorruption(Optional.empty()).orElseThrow();
 
         assertTrue(corruption.contains("data/member/snap/db"), corruption);
     }
@@ -140,15 +141,14 @@ class RestoredDataTest {
     void source_unknownName_saysSo() {
         assertEquals(
                 Optional.of("none.db is neither a backup on this host nor a file of the caller."),
-                restoredData().source(Optional.of("none.db")).error());
+                sources().source(Optional.of("none.db")).error());
     }
 
     @Test
     void source_nameOfOldData_readsItsDatabase() throws IOException {
         write("data/member.removed-1/snap/db", "not a database");
 
-        String error =
-                restoredData().source(Optional.of("member.removed-1")).error().orElseThrow();
+        String error = sources().source(Optional.of("member.removed-1")).error().orElseThrow();
 
         assertTrue(error.contains("data/member.removed-1/snap/db"), error);
     }

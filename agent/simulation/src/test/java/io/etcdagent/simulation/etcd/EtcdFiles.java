@@ -21,13 +21,14 @@ import java.util.ArrayList;
 import java.util.BitSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
  * Renders {@link EtcdData} in etcd's file formats, so that the agent reads it with its real parsers. A file is rendered
- * only when it is read. The values of keys and their older revisions are left out.
+ * only when it is read. Only a snapshot has the older revisions of keys, and a hash in place of each value.
  */
 public final class EtcdFiles {
 
@@ -72,10 +73,16 @@ public final class EtcdFiles {
                 bytes = switch (kind) {
                     case WAL_HEADER -> newWal(data).toByteArray();
                     case WAL_ENTRIES -> renderEntries(data);
-                    case DATABASE -> renderDatabase(data.database(), 0);
+                    case DATABASE -> renderDatabase(data.database(), 0, keyEntries(data.database()));
                 };
             }
             return bytes;
+        }
+
+        /** The agent edits a database only to shorten its leases. Here, they keep their TTLs, and so merely expire later. */
+        @Override
+        public Content afterWrite(byte[] written) {
+            return kind == Kind.DATABASE && written.length == bytes().length ? this : Content.of(written);
         }
 
         @Override
@@ -118,11 +125,36 @@ public final class EtcdFiles {
     }
 
     /**
-     * Returns a database file.
+     * Returns the database file of a snapshot.
      *
      * @param serialNumber stored in the file to distinguish files that differ only in the omitted data
      */
-    static byte[] renderDatabase(EtcdData data, long serialNumber) {
+    static byte[] renderSnapshot(EtcdData data, long serialNumber) {
+        List<Entry> history = new ArrayList<>();
+        SimulatedKeyStore compacted = data.state().keys().at(data.compactRevision());
+        data.state().keys().forEachChange((store, key, index) -> {
+            Optional<KeyValue> written = store.get(key);
+            if (store.revision() > compacted.revision()
+                    || (written.isPresent() && written.equals(compacted.get(key)))) {
+                byte[] entryKey = StoreWriter.revisionKey(store.revision(), written.isPresent() ? "" : "t");
+                ByteBuffer.wrap(entryKey).putLong(Long.BYTES + 1, index);
+                history.add(Entry.of(entryKey, written.map(EtcdFiles::renderKey).orElse(Protobuf.bytes(1, utf8(key)))));
+            }
+        });
+        return renderDatabase(data, serialNumber, history);
+    }
+
+    private static byte[] renderKey(KeyValue key) {
+        return message(
+                Protobuf.bytes(1, utf8(key.key())),
+                varint(2, key.createRevision()),
+                varint(3, key.modRevision()),
+                varint(4, key.createRevision() == key.modRevision() ? 1 : 2),
+                Protobuf.bytes(5, bigEndian(key.value().hashCode())),
+                varint(6, key.lease()));
+    }
+
+    private static byte[] renderDatabase(EtcdData data, long serialNumber, List<Entry> keys) {
         List<Entry> meta = new ArrayList<>();
         meta.add(Entry.of(utf8("consistent_index"), bigEndian(data.appliedIndex())));
         meta.add(Entry.of(utf8("serial_number"), bigEndian(serialNumber)));
@@ -135,7 +167,16 @@ public final class EtcdFiles {
                 .map(version -> new Entry("clusterVersion", version.major() + "." + version.minor() + ".0"))
                 .toList();
         return new BoltFileWriter(PAGE_BYTES, ELEMENTS_PER_PAGE)
-                .bucket("key", keyEntries(data))
+                .bucket("key", keys)
+                .bucket(
+                        "lease",
+                        data.state().leases().entrySet().stream()
+                                .map(lease -> Entry.of(
+                                        bigEndian(lease.getKey()),
+                                        message(
+                                                varint(1, lease.getKey()),
+                                                varint(2, lease.getValue().toSeconds()))))
+                                .toList())
                 .inlineBucket("meta", meta)
                 .inlineBucket(
                         "members_removed",

@@ -3,9 +3,11 @@ package io.etcdagent.simulation.etcd;
 import io.etcdagent.daemon.etcd.client.Transaction.Comparison;
 import io.etcdagent.daemon.etcd.client.Transaction.Write;
 import io.etcdagent.daemon.etcd.model.KeyValue;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
+import java.util.Deque;
 import java.util.List;
 import java.util.Optional;
 import java.util.SortedMap;
@@ -96,6 +98,24 @@ public final class SimulatedKeyStore {
         }
         Collections.reverse(changes);
         return changes;
+    }
+
+    /** Receives a key that the store's revision has changed, and its position among that revision's changes. */
+    interface ChangeVisitor {
+        void visit(SimulatedKeyStore store, String key, int index);
+    }
+
+    /** Visits all changes, oldest first. */
+    void forEachChange(ChangeVisitor visitor) {
+        Deque<SimulatedKeyStore> stores = new ArrayDeque<>();
+        for (SimulatedKeyStore store = this; store != null; store = store.previous) {
+            stores.addFirst(store);
+        }
+        for (SimulatedKeyStore store : stores) {
+            for (int index = 0; index < store.changedKeys.size(); index++) {
+                visitor.visit(store, store.changedKeys.get(index), index);
+            }
+        }
     }
 
     public Optional<KeyValue> get(String key) {

@@ -15,7 +15,7 @@ public final class SnapshotRegistry {
 
     /** Returns the database file that a member sends as a snapshot, without the checksum. */
     byte[] encode(EtcdData data) {
-        byte[] bytes = EtcdFiles.renderDatabase(data, snapshots.size() + 1L);
+        byte[] bytes = EtcdFiles.renderSnapshot(data, snapshots.size() + 1L);
         snapshots.put(ByteBuffer.wrap(bytes), data);
         return bytes;
     }

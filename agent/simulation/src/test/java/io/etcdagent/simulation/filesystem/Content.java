@@ -16,6 +16,11 @@ public interface Content {
         return bytes().length;
     }
 
+    /** Returns the content after a write through a channel has led to these bytes. */
+    default Content afterWrite(byte[] written) {
+        return of(written);
+    }
+
     static Content of(byte[] bytes) {
         return () -> bytes;
     }

@@ -77,7 +77,7 @@ final class MemoryChannel extends FileChannel {
         byte[] previous = inode.content().bytes();
         byte[] bytes = Arrays.copyOf(previous, Math.max(previous.length, (int) offset + count));
         source.get(bytes, (int) offset, count);
-        inode.write(Content.of(bytes));
+        inode.write(inode.content().afterWrite(bytes));
         return count;
     }
 

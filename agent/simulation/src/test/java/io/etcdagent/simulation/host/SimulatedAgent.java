@@ -6,7 +6,10 @@ import io.etcdagent.daemon.Agent;
 import io.etcdagent.daemon.api.AgentApi;
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.BackupHooks;
+import io.etcdagent.daemon.backup.BackupNotes;
+import io.etcdagent.daemon.backup.BackupTaker;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.backup.LatestBackupTracker;
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
@@ -76,17 +79,11 @@ public final class SimulatedAgent {
         return new Backups(
                 new Backups.BackupConfig(
                         Optional.of(interval), false, files.directory(), new BackupFiles.Retention(1, interval)),
-                files,
+                new BackupTaker(files, cluster::connection, procedure -> List.of(), problem -> {}, time),
                 newBackupHooks(),
-                nameOrId -> cluster.connection(""),
-                procedure -> List.of(),
-                cluster::latestView,
-                agent.identity()::node,
-                cluster.coordinationClient(),
-                cluster.sharedState(),
-                host.name(),
-                KEYS,
-                time);
+                new BackupNotes(host.disk().path(SimulatedDisk.STATE_DIRECTORY)),
+                new LatestBackupTracker(cluster.coordinationClient(), cluster.sharedState(), host.name(), KEYS, time),
+                cluster::latestView);
     }
 
     public SimulatedTime time() {

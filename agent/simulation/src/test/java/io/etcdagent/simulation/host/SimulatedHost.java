@@ -267,7 +267,7 @@ public final class SimulatedHost {
                 if (etcdFile.kind() == EtcdFiles.Kind.WAL_ENTRIES) {
                     copies.add(new DataCopy(path, etcdFile.data()));
                 }
-            } else if (path.endsWith(".db")) {
+            } else if (path.endsWith(".db") || path.endsWith(".db.unverified")) {
                 etcd.snapshots().decode(file.content()).ifPresent(data -> copies.add(new DataCopy(path, data)));
             }
         });

@@ -334,7 +334,7 @@ public final class Shell {
     }
 
     private Output backUp(SimulatedHost host) throws ApiException, AgentUnreachableException {
-        BackupTask task = call(host, api -> api.backupStarter().start(new BackupRequest(false)))
+        BackupTask task = call(host, api -> api.backupStarter().start(BackupRequest.CREATE))
                 .task();
         while (task != null && task.state() == OperationState.RUNNING) {
             scheduler.sleep(POLL_INTERVAL, "await the backup");

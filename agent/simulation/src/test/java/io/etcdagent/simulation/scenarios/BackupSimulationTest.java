@@ -7,8 +7,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.BackupFiles.Backup;
+import io.etcdagent.daemon.backup.BackupFiles.Created;
 import io.etcdagent.daemon.backup.BackupFiles.Retention;
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.backup.LatestBackupTracker;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Loss;
@@ -19,6 +21,10 @@ import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.inspect.DataReader.MemberFinder;
+import io.etcdagent.datadir.snapshot.Proof;
+import io.etcdagent.datadir.snapshot.ProvenCopy;
+import io.etcdagent.protocol.BackupName;
 import io.etcdagent.protocol.BackupRequest;
 import io.etcdagent.protocol.transfer.TransferProgress;
 import io.etcdagent.simulation.etcd.EtcdData;
@@ -34,6 +40,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Tag;
@@ -109,13 +116,13 @@ class BackupSimulationTest {
         }
 
         @Override
-        public Backup create(
-                EtcdConnection member,
-                MemberId expectedId,
-                boolean deleteExpired,
+        public Created create(
+                MemberFinder members,
+                ProvenCopy.Choice choice,
+                Set<String> memberIds,
                 Consumer<TransferProgress> onProgress) {
             assertFalse(diskFull);
-            assertEquals(!cluster.rollbacksForged, deleteExpired);
+            assertEquals(cluster.rollbacksForged, memberIds.isEmpty());
             long startNanos = cluster.scheduler.nanos();
             Instant startedAt = host.agent().orElseThrow().time().now();
             backingUp = true;
@@ -125,8 +132,10 @@ class BackupSimulationTest {
             backingUp = false;
             cluster.completedBackups.add(new CompletedBackup(name, startNanos));
             Path file = Path.of("/backups/etcd-" + cluster.completedBackups.size() + ".db");
-            files.add(0, new Backup(file, startedAt, 1, 1, false));
-            return files.get(0);
+            files.add(0, new Backup(file, startedAt, 1, 1, BackupName.Mark.NONE));
+            return new Created(
+                    files.get(0),
+                    new Proof(Proof.Verdict.VERIFIED, choice.serving().get(0), 1, List.of(), Optional.empty()));
         }
     }
 
@@ -174,7 +183,7 @@ class BackupSimulationTest {
 
             String value = VersionedJson.write(
                     StoredFormat.LATEST_BACKUP,
-                    new Backups.LatestBackupRecord(
+                    new LatestBackupTracker.LatestBackupRecord(
                             "a1", "m1", "host1", "etcd.db", "2026-11-23T12:00:00Z", durationMillis));
             forge(SimulatedAgent.KEYS.latestBackup(), value);
         }
@@ -265,7 +274,7 @@ class BackupSimulationTest {
             Backups backups = Objects.requireNonNull(host.backups);
             cluster.awaitBackupCount(1);
 
-            backups.submit(new BackupRequest(false));
+            backups.submit(BackupRequest.CREATE);
             cluster.awaitBackupStarted();
 
             String message = Objects.requireNonNull(backups.view().task()).message();

@@ -377,7 +377,7 @@ class OperationSimulationTest {
                 }
                 case REBUILD_FROM_BACKUP -> {
                     stopClients();
-                    host.call(api -> api.backupStarter().start(new BackupRequest(false)));
+                    host.call(api -> api.backupStarter().start(BackupRequest.CREATE));
                     settle();
                     hosts.forEach(member -> member.unit().stopManually());
                     settle();

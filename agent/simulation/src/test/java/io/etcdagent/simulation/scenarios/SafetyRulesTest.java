@@ -534,7 +534,7 @@ class SafetyRulesTest {
                     Simulation.RETURNING_QUORUM,
                     new Mutation(
                             "restore/RebuildOperation",
-                            "!localEtcd.unit().state().isDown() || !restoredData.fingerprint().equals(manifest.fingerprint())",
+                            "!localEtcd.unit().state().isDown() || !sources.fingerprint().equals(manifest.fingerprint())",
                             "false")),
             new Rule(
                     "an undone rebuild does not start a member that was down",
@@ -576,7 +576,7 @@ class SafetyRulesTest {
             new Rule(
                     "loss: an older backup is not suggested for a rebuild",
                     Simulation.DISASTERS,
-                    new Mutation("restore/RestoredData", "backup.get().revision() > database.revision()", "true")),
+                    new Mutation("restore/RebuildSources", "backup.get().revision() > database.revision()", "true")),
             // Members in unusual states.
             new Rule(
                     "etcd is not started on an empty directory",

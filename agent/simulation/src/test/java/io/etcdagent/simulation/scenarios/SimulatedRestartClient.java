@@ -357,20 +357,19 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         }
 
         @Override
-        public String backUp() throws CommandException {
-            BackupTask started = Objects.requireNonNull(
-                    call(Duration.ZERO, api -> api.backupStarter().start(new BackupRequest(false)))
-                            .task());
+        public String backUp(String version) throws CommandException {
+            BackupTask started = Objects.requireNonNull(call(
+                            Duration.ZERO, api -> api.backupStarter().start(new BackupRequest(false, version)))
+                    .task());
             BackupTask backup = started;
             while (backup.state() == OperationState.RUNNING) {
                 process.sleep(POLL_INTERVAL);
-                backup = call(Duration.ZERO, api -> api.backups().get()).task();
-                if (backup == null || !backup.id().equals(started.id())) {
-                    throw failure("Result unknown: the agent was restarted.");
-                }
+                backup = call(Duration.ZERO, api -> api.backups().get())
+                        .findTask(started.id())
+                        .orElseThrow(() -> failure("Result unknown: the agent was restarted."));
             }
             String file = backup.file();
-            if (file == null) {
+            if (file == null || !backup.verified()) {
                 throw failure("The backup has failed: " + backup.message());
             }
             return file;

@@ -21,6 +21,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
+import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import java.io.ByteArrayInputStream;
@@ -154,7 +155,7 @@ final class SimulatedWorkstation implements Operator {
     }
 
     @Override
-    public void showPlan(RebuildPlan plan) {
+    public void showPlan(RebuildPlan plan, Optional<RestorePreview> preview) {
         planListener.accept(plan);
     }
 
@@ -219,6 +220,15 @@ final class SimulatedWorkstation implements Operator {
             });
             openUploads.put(host, copy);
             return () -> endUpload(host);
+        }
+
+        @Override
+        public RestorePreview preview(OperationRequest request) {
+            try {
+                return call(Duration.ZERO, api -> api.previewer().preview(request, () -> {}));
+            } catch (HostException e) {
+                return RestorePreview.NONE.withNotCompared("no response");
+            }
         }
 
         /** Does what the agent does when the connection ends, unless that process has died. */

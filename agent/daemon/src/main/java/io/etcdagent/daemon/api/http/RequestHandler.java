@@ -276,7 +276,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             send(document);
         } else if (request.method().equals("HEAD")) {
             // Do not produce the body for a HEAD request.
-            sendHeaders(response.mediaType(), ResponseStream.UNKNOWN_LENGTH);
+            sendHeaders(response.mediaType(), ResponseStream.UNKNOWN_LENGTH, Map.of());
             endResponse();
         } else if (channel.isActive()) {
             startStream(request, response);
@@ -313,7 +313,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
      * @param length the body length, or a negative value if unknown. In that case, the body is chunked or ends when the
      *     connection closes
      */
-    void sendHeaders(String mediaType, long length) {
+    void sendHeaders(String mediaType, long length, Map<String, String> headers) {
         HttpResponse response = new DefaultHttpResponse(HttpVersion.HTTP_1_1, HttpResponseStatus.OK);
         if (length < 0) {
             HttpUtil.setTransferEncodingChunked(response, supportsChunked);
@@ -321,6 +321,7 @@ final class RequestHandler extends ChannelInboundHandlerAdapter {
             HttpUtil.setContentLength(response, length);
         }
         setCommonHeaders(response, mediaType);
+        headers.forEach(response.headers()::set);
         channel.write(response).addListener(ChannelFutureListener.CLOSE_ON_FAILURE);
     }
 

@@ -13,6 +13,8 @@ import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelFutureListener;
 import io.netty.handler.codec.http.DefaultHttpContent;
 import io.netty.util.concurrent.Future;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.Semaphore;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -48,7 +50,8 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     /** Allows one chunk in flight. Released when the chunk has been written or the client disconnects. */
     private final Semaphore writePermit = new Semaphore(1);
 
-    // Confined to the writer thread, except that the event loop reads the length with the first chunk.
+    // Confined to the writer thread, except that the event loop reads the length and the headers with the first chunk.
+    private final Map<String, String> headers = new HashMap<>();
     private long length = UNKNOWN_LENGTH;
     private long bytesWritten;
 
@@ -115,6 +118,11 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     @Override
     public void setContentLength(long bytes) {
         length = bytes;
+    }
+
+    @Override
+    public void setHeader(String name, String value) {
+        headers.put(name, value);
     }
 
     @Override
@@ -215,7 +223,7 @@ final class ResponseStream implements Runnable, Output, Response.Subscriber<Reco
     private void ensureHeadersSent() {
         if (!headersSent) {
             headersSent = true;
-            connection.sendHeaders(response.mediaType(), length);
+            connection.sendHeaders(response.mediaType(), length, headers);
         }
     }
 

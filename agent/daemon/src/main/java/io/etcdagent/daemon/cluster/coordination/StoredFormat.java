@@ -31,6 +31,7 @@ public enum StoredFormat {
     HIGH_WATER_FILE(1),
     BASELINE(1),
     DAMAGE(1),
+    BACKUP_NOTES(1),
     DEPENDENTS(1),
     BEFORE(1),
     DIVERGENCE(1),

@@ -36,4 +36,14 @@ public interface Hooks {
      * @throws UnitException if the hook is unsafe to run or is already running, or the start fails
      */
     RunningHook start(String name) throws UnitException;
+
+    /** Returns whether the hook runs, as it may since before this agent's start. */
+    default boolean isRunning(String name) throws UnitException {
+        return false;
+    }
+
+    /** Returns the first line of a file in which the rehearsal has left its result, or empty if there is none. */
+    default Optional<String> readRehearsalResult(String file) {
+        return Optional.empty();
+    }
 }

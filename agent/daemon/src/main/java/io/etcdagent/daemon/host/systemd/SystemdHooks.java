@@ -2,9 +2,13 @@ package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.daemon.host.systemd.Hooks.HookResult;
 import io.etcdagent.daemon.host.systemd.Hooks.RunningHook;
+import io.etcdagent.datadir.files.SafeFiles;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.SystemdException;
 import io.etcdagent.systemd.UnitName;
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -22,6 +26,11 @@ public final class SystemdHooks implements Hooks {
 
     /** The directory of the executables, which must match {@code ExecStart=} in the template unit. */
     public static final Path DIRECTORY = Path.of("/etc/etcd-agent/backup.d");
+
+    /** The {@code StateDirectory=} of the rehearsal's unit. */
+    private static final Path REHEARSAL_RESULTS = Path.of("/var/lib/etcd-agent-rehearsal");
+
+    private static final int MAX_RESULT_BYTES = 500;
 
     private static final String UNIT_PREFIX = "etcd-agent-backup@";
 
@@ -99,6 +108,24 @@ public final class SystemdHooks implements Hooks {
             throw hook.abortStart(e);
         }
         return hook;
+    }
+
+    @Override
+    public boolean isRunning(String name) throws UnitException {
+        SystemdHook hook = new SystemdHook(name);
+        return hookDirectory.blocker(name).isEmpty() && hook.state(hook.readProperties()) == HookState.RUNNING;
+    }
+
+    @Override
+    public Optional<String> readRehearsalResult(String file) {
+        try (InputStream content = SafeFiles.newInputStream(REHEARSAL_RESULTS.resolve(file))) {
+            return new String(content.readNBytes(MAX_RESULT_BYTES), StandardCharsets.UTF_8)
+                    .lines()
+                    .findFirst();
+        } catch (IOException e) {
+            // The file is missing until the first such result.
+            return Optional.empty();
+        }
     }
 
     private final class SystemdHook implements RunningHook {

@@ -4,6 +4,7 @@ import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.probe.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.PersistedState;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberList;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
@@ -42,6 +43,18 @@ public record JoinPlan(
         public MemberId memberId() {
             return MemberId.parse(id);
         }
+    }
+
+    /** Returns whether the target was rebuilt from a cluster in which this host had a learner. It then stays one. */
+    public boolean wasLearnerBeforeRebuild() {
+        if (origin == null || origin.clusterId().equals(target.clusterId())) {
+            return false;
+        }
+        MemberList former = origin.toMemberList();
+        return target.toMemberList().isRebuiltFrom(former.members())
+                && former.members().stream()
+                        .anyMatch(
+                                member -> member.learner() && member.id().hex().equals(origin.localId()));
     }
 
     /** Returns the member to remove before the new one is added. */

@@ -48,6 +48,7 @@ import io.etcdagent.daemon.recover.MemberData;
 import io.etcdagent.daemon.recover.PeerCheck;
 import io.etcdagent.daemon.recover.ReplacementServices;
 import io.etcdagent.daemon.restart.UpgradeCheck;
+import io.etcdagent.daemon.restore.RebuildSources;
 import io.etcdagent.daemon.restore.RestoreServices;
 import io.etcdagent.daemon.restore.RestoredData;
 import io.etcdagent.daemon.restore.Uploads;
@@ -176,8 +177,8 @@ public final class TestEngine {
                 members -> observer.observeCluster(),
                 time);
         MemberData memberData = new MemberData(dataDirectory);
-        RestoredData restoredData =
-                new RestoredData(Optional.empty(), Path.of("/nonexistent"), Path.of("/nonexistent"), NO_TOOL);
+        RebuildSources sources = new RebuildSources(Optional.empty(), Path.of("/nonexistent"), NO_TOOL);
+        RestoredData restoredData = new RestoredData(sources, Path.of("/nonexistent"), NO_TOOL);
         StorageLimits storage = new StorageLimits(
                 () -> Quota.UNKNOWN,
                 () -> OptionalLong.of(Long.MAX_VALUE),
@@ -214,7 +215,7 @@ public final class TestEngine {
                         time),
                 () -> false,
                 replacement,
-                new RestoreServices(replacement, restoredData, new Uploads(Path.of("/nonexistent"), time)),
+                new RestoreServices(replacement, sources, restoredData, new Uploads(Path.of("/nonexistent"), time)),
                 storage,
                 new OfflineDefragmenter(services(), NO_TOOL));
     }
