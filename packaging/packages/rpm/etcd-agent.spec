@@ -48,7 +48,14 @@ install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../d
 
 %if "%{runtime}" == "native"
 %pre -f %{_sourcedir}/../native/preinst
+%else
+%pre
 %endif
+# rpm resets the mode of a configuration file, and the rehearsal is switched off by its mode. %%post restores that.
+rm -f /run/etcd-agent-rehearsal.off
+if [ -f /etc/etcd-agent/backup.d/rehearsal ] && [ ! -x /etc/etcd-agent/backup.d/rehearsal ]; then
+    touch /run/etcd-agent-rehearsal.off || :
+fi
 
 %post -f %{_sourcedir}/post
 
@@ -73,7 +80,7 @@ install -D -m 0644 -t %{buildroot}/usr/share/licenses/%{name} %{_sourcedir}/../d
 %config(noreplace) /etc/default/etcd-agent
 %dir /etc/etcd-agent
 %dir /etc/etcd-agent/*.d
-%config(noreplace) /etc/etcd-agent/*.d/*
+%config(noreplace,missingok) /etc/etcd-agent/*.d/*
 /usr/bin/*
 /usr/sbin/*
 /usr/libexec/etcd-agent

@@ -28,11 +28,15 @@ class RehearsalTest {
     /** Without "#!", the stub passes for a binary, and the shell still runs it. */
     private String etcd = "exec sleep 60\n";
 
+    private int restoredHash = 777;
+
     private String runRehearsal(String request) throws IOException {
         assertTrue(Files.writeString(directory.resolve("etcd"), etcd).toFile().setExecutable(true));
         Commands.writeScript(directory.resolve("etcdctl"), "echo 'Error: etcdserver: user name is empty' >&2; exit 1");
         Commands.writeScript(directory.resolve("etcdutl"), ":");
-        Commands.writeScript(directory.resolve("etcd-agentctl"), "echo 777");
+        Commands.writeScript(
+                directory.resolve("etcd-agentctl"),
+                "case $* in */snap/db) echo " + restoredHash + ";; *) echo 777;; esac");
         Commands.writeScript(directory.resolve("df"), "echo 900000 1000000");
         Files.writeString(directory.resolve(BACKUP), "backup");
         Files.writeString(directory.resolve("rehearsal"), request + "\n");
@@ -45,9 +49,11 @@ class RehearsalTest {
                 "packages/backup.d/rehearsal"));
     }
 
-    @Test
-    void rehearsal_hashMatches_isRecordedAsDone() throws IOException {
-        runRehearsal(BACKUP + " 5 777");
+    /** A request of 0.6.0 has a hash too. */
+    @ParameterizedTest
+    @ValueSource(strings = {BACKUP + " 5", BACKUP + " 5 777"})
+    void rehearsal_hashMatches_isRecordedAsDone(String request) throws IOException {
+        runRehearsal(request);
 
         assertTrue(Files.exists(directory.resolve("done")));
     }
@@ -61,9 +67,19 @@ class RehearsalTest {
         assertFalse(Files.exists(directory.resolve("ran")));
     }
 
+    @Test
+    void rehearsal_wrongHash_failsAndLeavesItsCause() throws IOException {
+        restoredHash = 12345;
+
+        assertThrows(IllegalStateException.class, () -> runRehearsal(BACKUP + " 5"));
+
+        assertFalse(Files.exists(directory.resolve("done")));
+        assertTrue(Files.readString(directory.resolve("failed")).startsWith("hash mismatch"));
+    }
+
     @ParameterizedTest
-    @ValueSource(strings = {BACKUP + " 5 12345", BACKUP + " 5", BACKUP + " --help 777", "./" + BACKUP + " 5 777"})
-    void rehearsal_wrongHashOrInvalidRequest_fails(String request) {
+    @ValueSource(strings = {BACKUP, BACKUP + " --help 777", "./" + BACKUP + " 5 777"})
+    void rehearsal_invalidRequest_fails(String request) {
         assertThrows(IllegalStateException.class, () -> runRehearsal(request));
 
         assertFalse(Files.exists(directory.resolve("done")));
