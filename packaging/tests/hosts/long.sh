@@ -111,14 +111,14 @@ health_warns_of_preflight() {
 scenario_preflight_doubt_allows_restart() {
     expected_down=(host2)
     assert on_host host2 touch "$(on_host host2 systemctl show -P FragmentPath etcd)" &&
-        assert exits_with 0 ctl host2 restart --dry-run -o json && assert output_contains 'changed since' || return 1
+        assert exits_with 3 ctl host2 restart --dry-run -o json && assert output_contains 'changed since' &&
+        assert on_host host2 systemctl daemon-reload || return 1
     # etcd ignores this setting once it has data.
     echo ETCD_INITIAL_ADVERTISE_PEER_URLS=http://192.0.2.1:2390 >>"$(host_root host2)$(settings_file)"
     # shellcheck disable=SC2016 # for sed
     assert exits_with 3 ctl host2 restart && assert output_contains 'can be overridden' &&
         assert exits_with 0 ctl host2 rolling-restart --yes --members host2 --settle 0 --override preflight --reason test &&
-        assert on_host host2 sed -i '$d' "$(settings_file)" && assert on_host host2 systemctl daemon-reload &&
-        assert exits_with 0 ctl host2 restart --settle 0
+        assert on_host host2 sed -i '$d' "$(settings_file)" && assert exits_with 0 ctl host2 restart --settle 0
 }
 
 scenario_replaceable_binary_is_not_run() {
