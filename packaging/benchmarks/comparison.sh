@@ -26,6 +26,7 @@ The benchmark fails if a command fails or an acknowledged write is lost, but not
 
   --rounds N           default: 3. With a multiple of three, each host begins as the leader equally often
   --mib N              only defragment, with a database of this size
+  --backup-mib N       only back up, with a database of this size. Also tries etcd's own way to compare a hash
   --package FILE       the .deb to measure (default: the one that packaging/package.sh has built)
   --output DIRECTORY   for comparison.tsv and comparison.svg (default: packaging/target/benchmarks)
   --report             only print the table and draw the chart, from comparison.tsv
@@ -41,6 +42,7 @@ declare -A labels=(
     [patch_play]=$'Patch day\tAnsible, serial: 1'
     [patch]=$'Patch day\tetcd-agent'
     [save]=$'Backup\tetcdctl snapshot save'
+    [save_and_hash]=$'Backup\tThe same, and endpoint hashkv'
     [backup]=$'Backup\tetcd-agent'
     [defrag]=$'Defragmentation, SIZE MiB\tetcdctl defrag'
     [defragment]=$'Defragmentation, SIZE MiB\tetcd-agent'
@@ -62,6 +64,8 @@ variant_patch_play() { run_play patch-day.yml -e "patch_command='$patch_command'
 variant_patch() { on_admin sh -c "etcd-agentctl --host ssh://ops@host1,ssh://ops@host2,ssh://ops@host3 rolling-restart --reboot -y -- $patch_command"; }
 variant_defrag() { host_etcdctl host1 host1 --command-timeout 10m defrag --cluster; }
 variant_defragment() { ctl host1 defragment --cluster -y; }
+variant_save_and_hash() { variant_save && host_etcdctl "$subject" "$(other_follower)" --command-timeout 10m endpoint hashkv; }
+other_follower() { printf '%s\n' "${cluster_hosts[@]}" | grep -vxF -e "$subject" -e "$(leader_host)" | head -n 1; }
 variant_idle() { sleep 10; }
 
 run_play() { on_admin env --chdir=/root/comparison ansible-playbook -i inventory.yml "$@"; }
@@ -216,12 +220,13 @@ measure_other_tasks() {
 }
 
 main() {
-    local rounds=3 mib=700 only_defragment=false directory=$root/packaging/target/benchmarks only_report=false results
+    local rounds=3 mib=700 only_defragment=false only_backup=false directory=$root/packaging/target/benchmarks only_report=false results
     while [ $# -gt 0 ]; do
         case $1 in
             --help | -h) usage; exit 0 ;;
             --rounds) rounds=${2:-}; [ "$rounds" -ge 1 ] 2>/dev/null || die "--rounds needs a number"; shift 2 ;;
             --mib) mib=${2:-}; [ "$mib" -ge 1 ] 2>/dev/null || die "--mib needs a number"; only_defragment=true; shift 2 ;;
+            --backup-mib) mib=${2:-}; [ "$mib" -ge 1 ] 2>/dev/null || die "--backup-mib needs a number"; only_backup=true; shift 2 ;;
             --package) package_file=${2:-}; [ -f "$package_file" ] || die "--package needs a .deb"; shift 2 ;;
             --output) directory=${2:-}; [ -n "$directory" ] || die "--output needs a directory"; shift 2 ;;
             --report) only_report=true; shift ;;
@@ -234,9 +239,9 @@ main() {
         mkdir -p "$directory" || exit 1
         create_hosts
         print_header >"$results"
-        alternate measure defrag defragment
+        if "$only_backup"; then alternate measure save save_and_hash backup; else alternate measure defrag defragment; fi
         for_each_host log_peak_memory
-        "$only_defragment" || measure_other_tasks
+        "$only_defragment" || "$only_backup" || measure_other_tasks
     fi
     [ -f "$results" ] || die "there are no results in $directory"
     "$python" "$here/comparison/report.py" "$results" "$directory/comparison.svg" || exit 1

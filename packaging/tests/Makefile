@@ -28,7 +28,7 @@ long_cpu := packages image image-trixie image-trixie-jvm image-bullseye image-ku
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance disturbances disturbances-1 disturbances-3.6 history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence facts comparison causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 layouts security \
-    smoke smoke-13 five-hosts patroni systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
+    smoke smoke-13 five-hosts patroni patroni-running patroni-paused patroni-lost apiserver backups systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
 # These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
 # more JVM agents.
 long_alone := guard-five double-failures quickstart-long
@@ -192,6 +192,12 @@ systemd-257: packages image-trixie etcd-3.5
 	$(job) hosts 7 host_tests 300 --release trixie --etcd 3.5 dependent_services_keep_running
 patroni: packages image-patroni etcd-3.5
 	$(job) hosts 14 host_tests 750 --etcd 3.5 patroni_keeps_running
+patroni-running patroni-paused patroni-lost: patroni-%: packages image-patroni etcd-3.5
+	$(job) hosts 20 host_tests 1050 --etcd 3.5 patroni_restore_$*
+apiserver: $(native) image-tools kubernetes
+	$(job) hosts 10 host_tests 450 --etcd 3.5 apiserver_follows_restore
+backups: $(native) image-tools
+	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite backups
 power-cuts: $(native)
 	$(job) hosts 30 host_tests 600 --suite power_cuts
 large-database: $(native)

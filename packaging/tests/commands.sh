@@ -30,7 +30,7 @@ provide_image() {
         image-trixie) host_release=trixie packages=("${container_packages[@]}") ;;
         image-trixie-jvm) host_release=trixie packages=("$java_package") ;;
         image-kubelet) packages=("${kubelet_packages[@]}") ;;
-        image-patroni) packages=("${patroni_packages[@]}") ;;
+        image-patroni) packages=("${tool_image_packages[@]}" "${patroni_packages[@]}") ;;
         image-bullseye) host_release=bullseye ;;
     esac
     directory=$(base_directory "${packages[@]}") && sha256sum <"$directory/var/lib/dpkg/status" >version

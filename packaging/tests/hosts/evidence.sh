@@ -172,8 +172,8 @@ scenario_evidence_silent_divergence() {
         assert await 30 etcdctl_on host1 move-leader "$(member_id host3)" && assert for_each_host start_agent &&
         names_cause host2 'The data of host3 differs from that of host1, host2' && alerts_fire EtcdMemberDiverged &&
         assert exits_with 3 ctl host2 restart --dry-run && names_cause host3 'The data of host3 differs' &&
-        assert exits_with 1 ctl host3 backup now && assert output_contains differs &&
-        assert run_printed host3 'etcd-agentctl snapshot' && assert on_host host3 rm member.db || return 1
+        assert exits_with 0 ctl host3 backup now && assert output_contains 'It has the data of host' &&
+        assert exits_with 1 ctl host3 snapshot --from host3 /root/member.db && assert output_contains 'replaced no file' || return 1
     consent=host3 follow_advice host2 health && assert await_idle_cluster && assert hashes_are_equal &&
         assert [ "$(etcdctl_with_long_timeout host3 get --prefix --keys-only /skipped/ | grep -c skipped)" = 40 ] && collect_report
 }
@@ -197,7 +197,7 @@ scenario_evidence_divergence_without_majority() {
             run_printed_step "$name" "save the data of $name" || return 1
     done
     assert [ "$(on_host host1 sh -c 'etcd-agentctl keys --file suspect-*.db /missed/' | grep -c /missed/host)" = 90 ] &&
-        assert exits_with 3 ctl host1 stop --dry-run && assert exits_with 0 ctl host1 backup now || return 1
+        assert exits_with 3 ctl host1 stop --dry-run && assert exits_with 1 ctl host1 backup now && assert output_contains 'differs from' || return 1
     # With its former database, a member applies the skipped entries. The first one completes a majority.
     for name in host2 host3; do
         assert on_host "$name" sh -c "systemctl stop etcd && cp /root/intact.db $database && systemctl start etcd" || return 1

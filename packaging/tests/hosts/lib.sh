@@ -65,6 +65,10 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/maintenance.sh"
 # shellcheck source=packaging/tests/hosts/disturbances.sh
 . "$lib_directory/disturbances.sh"
+# shellcheck source=packaging/tests/hosts/backups.sh
+. "$lib_directory/backups.sh"
+# shellcheck source=packaging/tests/hosts/kubernetes.sh
+. "$lib_directory/kubernetes.sh"
 # shellcheck source=packaging/tests/hosts/facts.sh
 . "$lib_directory/facts.sh"
 # shellcheck source=packaging/tests/hosts/defragment.sh

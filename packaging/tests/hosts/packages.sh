@@ -17,7 +17,9 @@ scenario_rpm_lifecycle() {
 
     # An upgrade restarts the agent and keeps its settings.
     echo ETCD_AGENT_LOG_LEVEL=debug >>"$(host_root host2)/etc/default/etcd-agent"
-    assert restarts_agent host2 install_rpm host2 native --reinstall &&
+    assert on_host host2 chmod -x /etc/etcd-agent/backup.d/rehearsal || return 1
+    assert restarts_agent host2 install_rpm host2 native --reinstall && assert on_host host2 test ! -x /etc/etcd-agent/backup.d/rehearsal &&
+        assert on_host host2 chmod +x /etc/etcd-agent/backup.d/rehearsal &&
         assert on_host host2 grep -qx ETCD_AGENT_LOG_LEVEL=debug /etc/default/etcd-agent && assert await_idle_cluster || return 1
 
     assert restarts_agent host2 swap_rpm && assert agent_runs_on host2 jvm &&

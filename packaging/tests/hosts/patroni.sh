@@ -1,6 +1,6 @@
 # shellcheck shell=bash
-# A host scenario with Debian's Patroni and PostgreSQL on the etcd hosts. Sourced after scenarios.sh, whose conventions
-# apply. Needs three hosts.
+# Host scenarios with Debian's Patroni and PostgreSQL on the etcd hosts. Sourced after restore.sh, whose fixtures
+# they use. Needs three hosts.
 # shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
 
 scenario_patroni_keeps_running() {
@@ -30,6 +30,49 @@ scenario_patroni_keeps_running() {
 
     assert on_host host1 systemctl stop sql-writer && rows=$(count_sql_writes) && log "    $rows SQL writes" &&
         assert [ "$(sql "$primary_dsn" 'select count(*) from writes')" -ge "$rows" ] && assert for_each_host stop_patroni
+}
+
+scenario_patroni_restore_running() {
+    restores_keep_primary true
+}
+
+scenario_patroni_restore_paused() {
+    restores_keep_primary run_runbook 'With Patroni'
+}
+
+scenario_patroni_restore_lost() {
+    restores_keep_primary lose_etcd_disks
+}
+
+# restores_keep_primary COMMAND…: five times, takes a backup, switches over, runs the command, and restores.
+restores_keep_primary() {
+    local round former current promotions replicas_are_stopped=no
+    assert create_operator && assert for_each_host start_patroni && assert await 180 has_two_replicas && assert start_counted_writes || return 1
+    for round in {1..5}; do
+        former=$(primary_host) && current=$(other_host "$former") || return 1
+        assert save_old_snapshot "$admin_host" "/root/round-$round.db" --host ssh://host1 || return 1
+        assert await 60 on_host_quietly host1 patronictl switchover --force --candidate "$current" test || return 1
+        assert await 90 is_primary_with_replicas "$current" && assert await_counted_writes || return 1
+        promotions=$(count_promotions "$former")
+
+        assert "$@" || return 1
+        restore_completes "/root/round-$round.db" || return 1
+        [ "$replicas_are_stopped" = no ] || assert run_runbook 'Start the replicas again' || return 1
+        assert await 120 has_two_replicas && assert await_counted_writes || return 1
+        log "    round $round: the primary was $former in the backup and $current before the restore, and is $(primary_host)"
+        assert [ "$(count_promotions "$former")" = "$promotions" ] && assert has_counted_writes || print_patroni_logs || return 1
+    done
+    assert on_host host1 systemctl stop sql-writer && assert for_each_host stop_patroni
+}
+
+# Waits until Patroni has given up on etcd and has demoted the primary, and then follows the guide.
+lose_etcd_disks() {
+    local name
+    for name in "${cluster_hosts[@]}"; do
+        add_drop_in "$name" etcd.service '[Service]' Restart=no || return 1
+        on_host "$name" sh -c 'systemctl kill -s KILL etcd && rm -r "$1"/*' sh "$(data_directory)" || return 1
+    done
+    await 60 has_no_primary && run_runbook 'If etcd is down already' && replicas_are_stopped=yes
 }
 
 # One command shows all of Patroni's keys, with their JSON as Patroni has written it.
@@ -75,6 +118,7 @@ postgresql:
   pg_hba: [host all all samenet trust, host replication all samenet trust]
   authentication: {superuser: {username: postgres}, replication: {username: replicator}}
 END
+    install -D "$root/etc/patroni/test.yml" "$root/root/.config/patroni/patronictl.yaml"
     printf '%s\n' '[Unit]' Requires=etcd.service After=etcd.service '[Service]' User=postgres KillMode=process \
         'ExecStart=/usr/bin/patroni /etc/patroni/test.yml' >"$root/etc/systemd/system/patroni.service"
     on_host "$1" sh -c 'systemctl stop "postgresql@*" && systemctl daemon-reload && systemctl start patroni'
@@ -97,6 +141,29 @@ has_sql_writes() { [ "$(count_sql_writes)" -ge "$1" ]; }
 # Waits for more writes than fit into one of Patroni's cycles.
 await_sql_writes() { await 45 has_sql_writes $(($(count_sql_writes) + 220)); }
 
+# Writes through a new connection each time, and lists the rows whose commit was acknowledged.
+start_counted_writes() {
+    sql "$primary_dsn" 'create table writes (id serial, time text)' &&
+        on_host host1 systemd-run -q --unit=sql-writer -p StandardOutput=file:/run/sql-writes -p StandardError=null sh -c \
+            "while sleep 0.5; do psql -XAtq '$primary_dsn user=postgres connect_timeout=2' -c 'insert into writes (time) values (now()) returning time'; done"
+}
+
+count_counted_writes() { on_host host1 grep -c '' /run/sql-writes; }
+has_more_counted_writes() { [ "$(count_counted_writes)" -ge "$1" ]; }
+
+# Waits for more writes than fit into one of Patroni's cycles.
+await_counted_writes() { await 90 has_more_counted_writes $(($(count_counted_writes) + 21)); }
+
+has_counted_writes() {
+    local acknowledged
+    acknowledged=$(on_host host1 cat /run/sql-writes) && ! grep -vxFf <(sql "$primary_dsn" 'select time from writes') <<<"$acknowledged" >&2
+}
+
+primary_host() { describe_postgres 2>/dev/null | awk '$2 == "primary" { print $1; found = 1 } END { exit !found }'; }
+has_no_primary() { ! primary_host >/dev/null; }
+is_primary_with_replicas() { [ "$(primary_host)" = "$1" ] && has_two_replicas; }
+count_promotions() { on_host "$1" journalctl -u patroni -o cat | grep -c 'promoted self'; }
+
 # Prints each host's role, the start time of its PostgreSQL, and the PID of its Patroni.
 describe_postgres() {
     local name query="select case when pg_is_in_recovery() then 'replica ' else 'primary ' end || pg_postmaster_start_time()"
@@ -105,8 +172,13 @@ describe_postgres() {
 
 # postgres_is_undisturbed DESCRIPTION
 postgres_is_undisturbed() {
-    local name
     assert await_sql_writes && assert [ "$(describe_postgres)" = "$1" ] && assert has_two_replicas && return
+    print_patroni_logs
+}
+
+# Always fails.
+print_patroni_logs() {
+    local name
     for name in "${cluster_hosts[@]}"; do
         on_host "$name" journalctl -u patroni -u sql-writer -o cat | grep -vE '^ |no action' | tail -n 40 | sed "s/^/    $name: /" >&2
     done

@@ -40,7 +40,8 @@ scenario_restore_needs_users_of_agents() {
         assert etcdctl_with_long_timeout host1 snapshot save "$hosts_work/users.db" &>/dev/null && assert install -m 0600 "$hosts_work/users.db" "$(host_root "$admin_host")$backup" &&
         assert grant_root_role member-host2 member-host3 && assert await_idle_cluster || return 1
     restore_is_refused 'its user member-host2 does not exist' "$backup" && assert take_old_backup && restore_completes "$backup" &&
-        assert etcdctl_with_long_timeout host1 auth disable >/dev/null
+        assert etcdctl_with_long_timeout host1 auth disable >/dev/null || return 1
+    assert exits_with 0 restore_with_consent "$backup" --dry-run && assert output_contains 'Authentication will be turned on'
 }
 
 # The snapshot is of an unrelated etcd whose member has the same name, and is only on the workstation.

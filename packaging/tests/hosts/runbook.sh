@@ -391,7 +391,7 @@ every_section_is_run() {
         /^```sh$/ && !seen[heading]++ { print heading }')
     assert test -n "$headings" || return 1
     while read -r heading; do
-        grep -qF -e "run_runbook '$heading'" -e "run_runbook \"$heading\"" "$lib_directory"/{runbook,kubeadm}.sh ||
+        grep -qF -e "run_runbook '$heading'" -e "run_runbook \"$heading\"" "$lib_directory"/{runbook,kubeadm,backups,kubernetes,patroni}.sh ||
             fail "no scenario runs the section: $heading" || return 1
     done <<<"$headings"
 }

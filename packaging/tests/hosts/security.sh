@@ -378,8 +378,14 @@ run_rehearsal() {
 scenario_rehearsal_compares_hash_with_authentication() {
     local request=$backup_directory/rehearsal
     assert configure_rehearsal && assert enable_authentication && assert as_root rm -f "$request" && assert exits_with 0 ctl host1 backup now &&
-        assert await 90 as_root cmp -s "$request" /var/lib/etcd-agent-rehearsal/done && assert as_etcd sed -i 's/ [0-9]*$/ 12345/' "$request" || return 1
+        assert await 90 as_root cmp -s "$request" /var/lib/etcd-agent-rehearsal/done || return 1
+    # This tool restores another backup than it is given.
+    assert etcdctl_with_long_timeout host1 compact "$(($(cut -d ' ' -f 2 "$(host_root host1)$request") - 1))" >/dev/null &&
+        assert exits_with 0 ctl host1 snapshot /srv/other.db && assert as_root chmod 0644 /srv/other.db &&
+        assert write_root_file /usr/local/bin/etcdutl 0755 '#!/bin/sh
+exec etcdctl snapshot restore /srv/other.db "$4" "$5"' && assert as_root rm /var/lib/etcd-agent-rehearsal/done || return 1
     run_rehearsal
+    assert as_root rm /usr/local/bin/etcdutl /srv/other.db || return 1
     assert [ "$exit_status" != 0 ] && assert output_contains 'hash mismatch' &&
         assert as_root rm "$request" /var/lib/etcd-agent-rehearsal/failed && assert exits_with 0 etcdctl_with_long_timeout "$(leader_host)" auth disable
 }

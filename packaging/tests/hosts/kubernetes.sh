@@ -1,0 +1,67 @@
+# shellcheck shell=bash
+# A host scenario with a real kube-apiserver on an etcd that systemd runs. Sourced after restore.sh, whose fixtures it uses.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+scenario_apiserver_follows_restore() {
+    local backup pid
+    assert create_operator && assert start_apiserver && assert await 120 kube_request GET /readyz >/dev/null || return 1
+    assert await 30 create_config_map kept && assert create_config_map deleted || return 1
+    assert take_old_backup || return 1
+    assert kube_request DELETE "$config_maps/deleted" >/dev/null && assert create_config_map newer || return 1
+    pid=$(main_pid host1 kube-apiserver)
+    run_in_background kube_request GET "$config_maps?watch=true&resourceVersion=$(list_config_maps resourceVersion)"
+
+    restore_completes "$backup" || return 1
+    # An informer lists again when its watch ends. One that stayed open would never learn that "newer" is gone.
+    wait_for_background
+    assert [ "$exit_status" = 0 ] || return 1
+    assert await 60 has_config_maps 'deleted kept' || return 1
+    run_in_background kube_request GET "$config_maps?watch=true&timeoutSeconds=5&resourceVersion=$(list_config_maps resourceVersion)"
+    assert create_config_map afterward || return 1
+    wait_for_background
+    assert output_contains '"name":"afterward"' || return 1
+    assert [ "$(main_pid host1 kube-apiserver)" = "$pid" ] || return 1
+
+    assert run_runbook 'With Kubernetes' && assert await 120 has_config_maps 'afterward deleted kept' || return 1
+    assert on_host host1 systemctl stop kube-apiserver
+}
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+config_maps=/api/v1/namespaces/default/configmaps
+
+start_apiserver() {
+    local root directory=/etc/kubernetes
+    root=$(host_root host1)
+    install -D "$(kubernetes_directory)/kube-apiserver" "$root/usr/local/bin/kube-apiserver" || return 1
+    install -D -m 0600 -t "$root$directory" "$ca_directory"/{ca,client,client-key}.pem || return 1
+    openssl genrsa -out "$root$directory/accounts.pem" 2048 2>/dev/null || return 1
+    echo 'test-token,admin,1,system:masters' >"$root$directory/tokens.csv"
+    cat >"$root/etc/systemd/system/kube-apiserver.service" <<END
+[Service]
+WorkingDirectory=$directory
+TimeoutStopSec=5
+ExecStart=/usr/local/bin/kube-apiserver --etcd-servers=https://host1:2379,https://host2:2379,https://host3:2379 \\
+    --etcd-cafile=ca.pem --etcd-certfile=client.pem --etcd-keyfile=client-key.pem --advertise-address=$(host_address host1) \\
+    --service-account-key-file=accounts.pem --service-account-signing-key-file=accounts.pem --service-account-issuer=test \\
+    --token-auth-file=tokens.csv --service-cluster-ip-range=10.96.0.0/24 --cert-dir=$directory
+END
+    on_host host1 sh -c 'systemctl daemon-reload && systemctl start kube-apiserver'
+}
+
+# kube_request METHOD PATH [OPTION…]
+kube_request() {
+    on_host host1 curl -sfkN --max-time 240 -X "$1" -H 'Authorization: Bearer test-token' -H 'Content-Type: application/json' \
+        "${@:3}" "https://127.0.0.1:6443$2"
+}
+
+create_config_map() { kube_request POST "$config_maps" -d "{\"metadata\":{\"name\":\"$1\"}}" >/dev/null; }
+
+# list_config_maps FIELD: prints the list's resourceVersion or its names, from the API server's cache.
+list_config_maps() {
+    local expression='document["metadata"]["resourceVersion"]'
+    [ "$1" = resourceVersion ] || expression='" ".join(sorted(item["metadata"]["name"] for item in document["items"]))'
+    kube_request GET "$config_maps?resourceVersion=0" | json_value "$expression"
+}
+
+has_config_maps() { [ "$(list_config_maps names 2>/dev/null)" = "$1" ]; }
