@@ -197,7 +197,7 @@ scenario_evidence_divergence_without_majority() {
             run_printed_step "$name" "save the data of $name" || return 1
     done
     assert [ "$(on_host host1 sh -c 'etcd-agentctl keys --file suspect-*.db /missed/' | grep -c /missed/host)" = 90 ] &&
-        assert exits_with 3 ctl host1 stop --dry-run && assert exits_with 1 ctl host1 backup now && assert output_contains 'differs from' || return 1
+        assert exits_with 3 ctl host1 stop --dry-run && assert exits_with 1 ctl host1 backup now && assert output_contains 'replaces no backup' || return 1
     # With its former database, a member applies the skipped entries. The first one completes a majority.
     for name in host2 host3; do
         assert on_host "$name" sh -c "systemctl stop etcd && cp /root/intact.db $database && systemctl start etcd" || return 1
