@@ -114,7 +114,7 @@ scenario_backups_list_says_which_one() {
     assert on_host host3 sh -c 'rm "$1/rehearsal" /var/lib/etcd-agent-rehearsal/failed; systemctl restart etcd-agent' sh "$backup_directory"
 }
 
-scenario_backups_restore_shows_changes_and_ends_locks() {
+scenario_backups_restore_shows_changes_and_keeps_locks() {
     local backup lease
     assert create_operator || return 1
     assert write_keys host1 /shop/orders 3 && assert write_keys host1 /shop/users 2 || return 1
@@ -124,6 +124,8 @@ scenario_backups_restore_shows_changes_and_ends_locks() {
     done
     assert take_old_backup || return 1
     assert etcdctl_with_long_timeout host1 del --prefix /shop/users/ >/dev/null && assert write_keys host1 /shop/orders 7 || return 1
+    lease=$(etcdctl_with_long_timeout host1 lease grant 300 | cut -d ' ' -f 2)
+    assert etcdctl_with_long_timeout host1 del /leased/300 >/dev/null && assert etcdctl_with_long_timeout host1 put --lease "$lease" /lock v >/dev/null || return 1
 
     assert exits_with 0 on_admin env -u COLUMNS etcd-agentctl --host "$ssh_hosts" restore "$backup" --dry-run --accept-loss host1,host2,host3 || return 1
     log "$output"
@@ -131,6 +133,7 @@ scenario_backups_restore_shows_changes_and_ends_locks() {
     assert [ "$(wc -l <<<"$output")" -le 24 ] || return 1
     restore_completes "$backup" || return 1
     assert has_keys host3 /leased/300 0 && assert has_keys host3 /leased/301 1 && assert has_keys host3 /shop/users/ 2 || return 1
+    assert has_keys host3 /lock 1 && assert etcdctl_with_long_timeout host1 lease revoke "$lease" && assert has_keys host3 /lock 0 || return 1
 
     assert run_runbook 'Undo a restore' || return 1
     assert has_keys host3 /shop/orders/ 7 && assert has_keys host3 /shop/users/ 0 && assert restore_cluster_state

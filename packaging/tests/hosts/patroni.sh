@@ -33,7 +33,7 @@ scenario_patroni_keeps_running() {
 }
 
 scenario_patroni_restore_running() {
-    restores_keep_primary true
+    restores_keep_primary prolong_every_other_outage && assert remove_drop_ins host1 etcd.service
 }
 
 scenario_patroni_restore_paused() {
@@ -60,9 +60,15 @@ restores_keep_primary() {
         [ "$replicas_are_stopped" = no ] || assert run_runbook 'Start the replicas again' || return 1
         assert await 120 has_two_replicas && assert await_counted_writes || return 1
         log "    round $round: the primary was $former in the backup and $current before the restore, and is $(primary_host)"
-        assert [ "$(count_promotions "$former")" = "$promotions" ] && assert has_counted_writes || print_patroni_logs || return 1
+        assert [ "$(count_promotions "$former")" = "$promotions" ] && assert [ "$(primary_host)" = "$current" ] &&
+            assert has_counted_writes || print_patroni_logs || return 1
     done
     assert on_host host1 systemctl stop sql-writer && assert for_each_host stop_patroni
+}
+
+# As with a large database, etcd is then away for so long that Patroni demotes the primary.
+prolong_every_other_outage() {
+    add_drop_in host1 etcd.service '[Service]' ExecStartPre= "ExecStartPre=/bin/sleep $((round % 2 * 25))"
 }
 
 # Waits until Patroni has given up on etcd and has demoted the primary, and then follows the guide.

@@ -27,6 +27,8 @@ scenario_upgrade_with_wrong_command() {
 
     upgrade_fails 1 "runs etcd $(release 3.5), not $recent_3_5" "$recent_3_5" "$installer" "$(archive 3.5)" || return 1
     assert await 60 health_mentions host1 'different etcd versions' || return 1
+    # host2 can compare its copy only with one of the other version.
+    assert exits_with 0 ctl host2 backup now && assert exits_with 0 ctl host2 backup list && log "$output" && assert output_lacks unverified || return 1
     reverts_to 3.4 || return 1
     assert verify_report host2 || return 1
 

@@ -1606,7 +1606,7 @@ components:
 
     RestorePreview:
       type: object
-      required: [shortLeases, v2Keys]
+      required: [shortLeases, keepsLocks, v2Keys]
       properties:
         changes:
           type: array
@@ -1617,6 +1617,7 @@ components:
           description: Absent if it is the same or unknown.
         notCompared: { type: string, description: Why the backup could not be compared with the present data. }
         shortLeases: { type: integer, format: int32, description: How many leases of the backup a restore ends. Their keys count as absent from the backup. }
+        keepsLocks: { type: boolean, description: "Whether the present short leases and their keys stay, which takes a member that serves." }
         v2Keys:
           type: array
           description: The top-level keys and directories of this member's v2 store, all of which are lost.

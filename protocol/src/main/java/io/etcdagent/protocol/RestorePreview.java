@@ -12,6 +12,7 @@ import org.jspecify.annotations.Nullable;
  * @param access how the backup's authentication differs from the present one, or null if it is the same or unknown
  * @param notCompared why the backup could not be compared with the present data
  * @param shortLeases how many leases of the backup a restore ends. Their keys count as absent from the backup
+ * @param keepsLocks whether the present short leases and their keys stay, which takes a member that serves
  * @param v2Keys the top-level keys and directories of this member's v2 store, all of which are lost
  */
 @Json
@@ -20,9 +21,10 @@ public record RestorePreview(
         @Nullable AccessChange access,
         @Nullable String notCompared,
         int shortLeases,
+        boolean keepsLocks,
         List<String> v2Keys) {
 
-    public static final RestorePreview NONE = new RestorePreview(null, null, null, 0, List.of());
+    public static final RestorePreview NONE = new RestorePreview(null, null, null, 0, false, List.of());
 
     /** What a restore does to etcd's authentication. */
     public enum AccessChange implements WireEnum {
@@ -40,10 +42,10 @@ public record RestorePreview(
     public record PrefixChanges(@Nullable String prefix, long vanish, long comeBack, long change) {}
 
     public RestorePreview withNotCompared(String reason) {
-        return new RestorePreview(null, null, reason, shortLeases, v2Keys);
+        return new RestorePreview(null, null, reason, shortLeases, keepsLocks, v2Keys);
     }
 
     public RestorePreview withV2Keys(List<String> keys) {
-        return new RestorePreview(changes, access, notCompared, shortLeases, keys);
+        return new RestorePreview(changes, access, notCompared, shortLeases, keepsLocks, keys);
     }
 }

@@ -42,7 +42,9 @@ public final class PreviewScreen {
         } else if (preview.changes() != null) {
             lines.addAll(formatChanges(preview.changes()));
         }
-        if (preview.shortLeases() > 0) {
+        if (preview.keepsLocks()) {
+            lines.add("Keys with a lease of up to 5 minutes, such as locks, stay as they are now.");
+        } else if (preview.shortLeases() > 0) {
             lines.add("Keys with a lease of up to 5 minutes, such as locks, are not restored.");
         }
         if (preview.access() != null) {

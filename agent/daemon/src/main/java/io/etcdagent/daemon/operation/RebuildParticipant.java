@@ -22,8 +22,11 @@ public final class RebuildParticipant {
      * @param backup empty if the source is the member's data, which can be staged only once etcd is stopped
      * @param source what was read from the backup or the data
      * @param stagedCluster the ID in the staged data, if there is any
+     * @param wasServing whether the member still served when the preparation ended
+     *
      */
-    public record Preparation(Optional<String> backup, DataSource source, Optional<ClusterId> stagedCluster) {}
+    public record Preparation(
+            Optional<String> backup, DataSource source, Optional<ClusterId> stagedCluster, boolean wasServing) {}
 
     private final Optional<DataDirectory> data;
     private Optional<Preparation> preparation = Optional.empty();

@@ -181,7 +181,7 @@ public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, 
 
     /** Starts etcd on the staged data of a single member. It opens no port, so the unit's etcd may be running. */
     public Instance startIsolated(DataDirectory data, String initialCluster) throws IOException {
-        // Without peers, a short election timeout only shortens the start, and the least time that a lease lasts.
+        // Without peers, a short election timeout only shortens the start.
         return start(
                 data,
                 initialCluster,

@@ -101,6 +101,11 @@ public final class RebuildCheck {
         this.restoredData = restore.restoredData();
     }
 
+    /** Measures anew whether the local member is a part of a quorum. */
+    boolean isLocalMemberServing() {
+        return services.observer().observe().cluster().isLocalMemberServing();
+    }
+
     /**
      * Queries all members and reads the whole WAL, which can be slow.
      *

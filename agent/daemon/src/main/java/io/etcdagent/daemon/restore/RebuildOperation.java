@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.restore;
 
+import com.google.protobuf.ByteString;
 import io.etcdagent.daemon.cluster.assessment.DataSource;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
@@ -34,6 +35,7 @@ import io.etcdagent.daemon.restore.RebuildCheck.PreStopState;
 import io.etcdagent.daemon.restore.RebuildCheck.RebuildEvidence;
 import io.etcdagent.daemon.restore.RebuildCheck.RebuildParameters;
 import io.etcdagent.daemon.restore.RestoredData.RebuildManifest;
+import io.etcdagent.datadir.backend.ShortLeases;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.BackupName;
@@ -192,7 +194,7 @@ public final class RebuildOperation extends ResumableOperation {
             restore.replacement()
                     .participant()
                     .setPrepared(new RebuildParticipant.Preparation(
-                            backup, evidence.context().source(), stagedCluster));
+                            backup, evidence.context().source(), stagedCluster, check.isLocalMemberServing()));
         } catch (IOException | EtcdException e) {
             throw OperationAbortedException.failed(e);
         }
@@ -204,7 +206,11 @@ public final class RebuildOperation extends ResumableOperation {
     private void stageBackup(RebuildEvidence evidence)
             throws OperationAbortedException, IOException, InterruptedException {
         restore(evidence);
-        restoredData.shortenLeases();
+        restoredData
+                .stagedInfo()
+                .alarms()
+                .forEach(alarm -> run.reportProgress("disarming the backup's alarm " + alarm));
+        restoredData.endAlarmsAndShortLeases();
         GateView canRunEtcd =
                 RecoverGates.checkEtcdBinary(restore.replacement().stagingEtcd().check());
         if (canRunEtcd.passed()) {
@@ -214,10 +220,6 @@ public final class RebuildOperation extends ResumableOperation {
         } else {
             // The cluster is down anyway, and the restore tool is all that a rebuild needs.
             run.reportProgress("not testing the restored data, because the agent cannot run this host's etcd");
-            if (restoredData.countShortLeases() > 0) {
-                run.reportProgress(
-                        "the backup's locks will exist for the first seconds, so stop their clients until then");
-            }
         }
     }
 
@@ -241,8 +243,9 @@ public final class RebuildOperation extends ResumableOperation {
     private void prepare() throws OperationAbortedException, InterruptedException {
         run.enterPhase(Phase.CHECK, "running the safety checks");
         boolean prepared = OperationField.PREPARED.isSetIn(run.request());
+        boolean wasServing = false;
         if (prepared) {
-            takePreparation();
+            wasServing = takePreparation().wasServing();
         } else {
             checkBackup();
         }
@@ -262,6 +265,7 @@ public final class RebuildOperation extends ResumableOperation {
                     requireFit();
                 }
                 evidence = requireGates(parameters, Optional.empty());
+                wasServing = check.isLocalMemberServing();
             }
             stopEtcd();
             List<String> fingerprint = sources.fingerprint();
@@ -270,6 +274,8 @@ public final class RebuildOperation extends ResumableOperation {
                 // The database file is final only after the stop.
                 evidence = requireGates(parameters, Optional.of(evidence.preStopState()));
                 restore(evidence);
+            } else if (wasServing) {
+                run.callWithHeartbeat("locks", this::keepPresentLocks);
             }
             RebuildManifest manifest = new RebuildManifest(
                     parameters,
@@ -292,7 +298,27 @@ public final class RebuildOperation extends ResumableOperation {
         run.enterPhase(Phase.MOVE_ASIDE, "rechecking the gates and installing the new data");
     }
 
-    private void takePreparation() throws OperationAbortedException {
+    /**
+     * Carries the short leases of the stopped member into the staged data. A lock that was merely ended would be open
+     * to all, while its holder still relies on it. The member must have served until the restore began to stop the
+     * cluster, or its locks could be as outdated as those of the backup.
+     */
+    private void keepPresentLocks() throws IOException {
+        ByteString ownKeys = ByteString.copyFromUtf8(services.keys().prefix() + "/");
+        List<ByteString> requests;
+        try {
+            requests = RebuildSources.queryIntact(
+                    sources.sourceFile(Optional.empty()), store -> ShortLeases.toCreations(store, ownKeys));
+        } catch (IOException e) {
+            // Damaged data is a reason to restore, so it must not prevent that.
+            run.reportProgress(
+                    "cannot keep the present locks, so they are free to be taken: " + FileErrors.describe(e));
+            return;
+        }
+        restoredData.append(requests.stream());
+    }
+
+    private RebuildParticipant.Preparation takePreparation() throws OperationAbortedException {
         RebuildParticipant.Preparation preparation = restore.replacement()
                 .participant()
                 .takePreparation()
@@ -302,6 +328,7 @@ public final class RebuildOperation extends ResumableOperation {
         if (backup.isPresent()) {
             check.setStagedBackup(preparation.source());
         }
+        return preparation;
     }
 
     private void checkBackup() throws InterruptedException {
@@ -620,19 +647,15 @@ public final class RebuildOperation extends ResumableOperation {
      */
     private void disarmInheritedAlarms(EtcdConnection member, MemberList members) throws EtcdException {
         try {
-            boolean fromBackup = restoredData
-                    .readManifest()
-                    .map(manifest -> manifest.parameters().backup())
-                    .isPresent();
             for (Alarm alarm : member.alarms(CALL_TIMEOUT)) {
-                if (members.find(alarm.member()).isEmpty() && (alarm.isNoSpace() || fromBackup)) {
+                if (members.find(alarm.member()).isEmpty() && alarm.isNoSpace()) {
                     member.disarm(alarm, CALL_TIMEOUT);
                     run.reportProgress("disarmed the alarm " + alarm.kind() + " of the old cluster");
                 }
             }
-        } catch (IOException | EtcdException e) {
-            if (e instanceof EtcdException failure && failure.kind() != EtcdException.Kind.PERMISSION_DENIED) {
-                throw failure;
+        } catch (EtcdException e) {
+            if (e.kind() != EtcdException.Kind.PERMISSION_DENIED) {
+                throw e;
             }
             // A retry would not help, and health reports an alarm that remains.
             log.warn("Cannot disarm the alarms of the old cluster: {}", e.getMessage());

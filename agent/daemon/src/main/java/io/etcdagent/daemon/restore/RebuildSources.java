@@ -234,6 +234,15 @@ public final class RebuildSources {
                 .formatHex(Sha256.newDigest().digest(text.getBytes(StandardCharsets.UTF_8)), 0, Long.BYTES);
     }
 
+    /** Like {@link #query}, but also fails if the query had to skip a damaged part. */
+    static <T> T queryIntact(Path file, MvccStore.Query<T> query) throws IOException {
+        try {
+            return MvccStore.read(file, query).requireIntact();
+        } catch (CorruptionException e) {
+            throw new IOException("Cannot read " + file + ": " + e.getMessage(), e);
+        }
+    }
+
     static <T> T query(Path file, MvccStore.Query<T> query) throws IOException {
         try {
             return MvccStore.read(file, query).value();

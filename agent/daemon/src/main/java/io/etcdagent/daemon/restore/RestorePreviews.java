@@ -55,8 +55,9 @@ public record RestorePreviews(HostContext host, ClusterAccess cluster, RestoreSe
         try {
             Path file = restore.sources().sourceFile(backup);
             int leases = RebuildSources.query(file, ShortLeases::of).count();
-            preview = new RestorePreview(null, null, null, leases, preview.v2Keys());
-            return budget.readFile(() -> compare(file, leases, new Watch(heartbeat)))
+            boolean keepsLocks = cluster.latestView().isLocalMemberServing();
+            preview = new RestorePreview(null, null, null, leases, keepsLocks, preview.v2Keys());
+            return budget.readFile(() -> compare(file, leases, keepsLocks, new Watch(heartbeat)))
                     .orElseThrow(() -> new IOException("the agent is busy with other reads"))
                     .withV2Keys(preview.v2Keys());
         } catch (IOException | CancellationException e) {
@@ -86,14 +87,21 @@ public record RestorePreviews(HostContext host, ClusterAccess cluster, RestoreSe
         }
     }
 
-    private RestorePreview compare(Path backup, int shortLeases, Runnable watch) throws IOException {
+    private RestorePreview compare(Path backup, int shortLeases, boolean keepsLocks, Runnable watch)
+            throws IOException {
         return RebuildSources.query(
                 backup,
                 restored -> readPresent(watch, present -> {
                     ChangesByPrefix changes = new ChangesByPrefix(host.keys().prefix() + "/");
-                    new KeyChanges(restored, present, watch).forEach(changes::add);
+                    new KeyChanges(restored, present, keepsLocks ? ShortLeases.of(present) : ShortLeases.NONE, watch)
+                            .forEach(changes::add);
                     return new RestorePreview(
-                            changes.toRows(), compareAccess(restored, present), null, shortLeases, List.of());
+                            changes.toRows(),
+                            compareAccess(restored, present),
+                            null,
+                            shortLeases,
+                            keepsLocks,
+                            List.of());
                 }));
     }
 

@@ -7,8 +7,7 @@ import java.io.IOException;
 import java.time.Duration;
 
 /**
- * Proves that this host's etcd can run a staged backup, and shrinks one that has reached the quota. The backup's {@link
- * ShortLeases} expire meanwhile, where no client can renew them or read their keys.
+ * Proves that this host's etcd can run a staged backup, and shrinks one that has reached the quota.
  */
 final class RestoreTrial {
 
@@ -41,7 +40,7 @@ final class RestoreTrial {
                 stagingEtcd.startIsolated(restoredData.data(), restoredData.initialCluster())) {
             Deadline deadline = run.time().after(TIMEOUT);
             // The restore tool marks the history as compacted, and etcd deletes it after its start.
-            while (!etcd.isReady() || !isDone(tooLarge)) {
+            while (!etcd.isReady() || (tooLarge && !isCompacted())) {
                 if (!etcd.isRunning() || deadline.isExpired()) {
                     run.events().reportOutput("etcd", etcd.lastMessage());
                     throw new IOException("This host's etcd cannot run the restored data: it "
@@ -58,10 +57,9 @@ final class RestoreTrial {
         }
     }
 
-    private boolean isDone(boolean awaitsCompaction) {
+    private boolean isCompacted() {
         try {
-            return restoredData.countShortLeases() == 0
-                    && (!awaitsCompaction || restoredData.stagedInfo().compactionFinished());
+            return restoredData.stagedInfo().compactionFinished();
         } catch (IOException ignored) {
             // During the compaction, the file can change too quickly to be read.
             return false;

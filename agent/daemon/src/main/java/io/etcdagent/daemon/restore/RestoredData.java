@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.restore;
 
+import com.google.protobuf.ByteString;
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
@@ -19,21 +20,19 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.backend.ShortLeases;
 import io.etcdagent.datadir.files.PinnedPath;
-import io.etcdagent.datadir.files.SafeFiles;
+import io.etcdagent.datadir.wal.WalAppender;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.SourceContents;
 import io.etcdagent.systemd.Command;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -159,21 +158,16 @@ public final class RestoredData {
         return RebuildSources.query(stagedFile(), MvccStore::info);
     }
 
-    /** Returns how many short leases an etcd on the staged data has yet to end. It ends none during a CORRUPT alarm. */
-    int countShortLeases() throws IOException {
-        return RebuildSources.query(
-                stagedFile(),
-                store -> store.hasCorruptAlarm() ? 0 : ShortLeases.of(store).count());
+    /** Has etcd end the alarms and the short leases of the staged data at its next start. The alarms could prevent the latter. */
+    void endAlarmsAndShortLeases() throws IOException {
+        append(Stream.concat(
+                RebuildSources.query(stagedFile(), MvccStore::toDisarmRequests).stream(),
+                RebuildSources.query(stagedFile(), ShortLeases::of).toRevocations()));
     }
 
-    /** Makes the short leases of the staged data expire as soon as an etcd runs on it. None may have it open. */
-    void shortenLeases() throws IOException {
-        ShortLeases leases = RebuildSources.query(stagedFile(), ShortLeases::of);
-        if (leases.count() > 0) {
-            try (FileChannel file = SafeFiles.open(stagedFile(), Set.of(StandardOpenOption.WRITE))) {
-                leases.shorten(file);
-            }
-        }
+    /** Has etcd apply requests to the staged data at its next start. No etcd may have it open. */
+    void append(Stream<ByteString> requests) throws IOException {
+        WalAppender.append(data().staging().walPath(), requests);
     }
 
     private Path stagedFile() throws IOException {

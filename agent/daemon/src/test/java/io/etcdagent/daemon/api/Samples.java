@@ -80,6 +80,7 @@ public final class Samples {
             RestorePreview.AccessChange.TURNED_OFF,
             null,
             2,
+            true,
             List.of("/service"));
     private static final List<AgentView> AGENTS = List.of(new AgentView(
             "7c37f7dc10558fae", "etcd-1", "host1", "0.1.0", TIME, Map.of("guard", "on"), List.of("disk-free")));

@@ -38,18 +38,21 @@ public final class KeyChanges {
     private final MvccStore backup;
     private final MvccStore present;
     private final ShortLeases endedLeases;
+    private final ShortLeases keptLeases;
     private final Runnable beforeEntry;
 
     /**
      * Creates an instance. The keys of the backup's {@link ShortLeases} count as absent from it.
      *
+     * @param keptLeases the present leases whose keys stay as they are
      * @param beforeEntry may throw an unchecked exception to abort the comparison
      */
-    public KeyChanges(MvccStore backup, MvccStore present, Runnable beforeEntry)
+    public KeyChanges(MvccStore backup, MvccStore present, ShortLeases keptLeases, Runnable beforeEntry)
             throws IOException, CorruptionException {
         this.backup = backup;
         this.present = present;
         this.endedLeases = ShortLeases.of(backup);
+        this.keptLeases = keptLeases;
         this.beforeEntry = beforeEntry;
     }
 
@@ -87,13 +90,11 @@ public final class KeyChanges {
         BitSet presentToo = new BitSet();
         forEachKey(present, share, entry -> {
             int index = Arrays.binarySearch(restoredNames, entry.nameHash());
-            if (index < 0) {
-                visitor.accept(entry.key(), Kind.VANISHES);
-                return;
+            if (index >= 0) {
+                presentToo.set(index);
             }
-            presentToo.set(index);
-            if (Arrays.binarySearch(restoredContents, entry.contentHash()) < 0) {
-                visitor.accept(entry.key(), Kind.CHANGES);
+            if (!keptLeases.contains(entry.lease()) && Arrays.binarySearch(restoredContents, entry.contentHash()) < 0) {
+                visitor.accept(entry.key(), index < 0 ? Kind.VANISHES : Kind.CHANGES);
             }
         });
         if (presentToo.cardinality() < restoredNames.length) {

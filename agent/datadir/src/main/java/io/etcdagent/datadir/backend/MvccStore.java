@@ -11,6 +11,7 @@ import io.etcdagent.datadir.PrefixSizes;
 import io.etcdagent.datadir.ProtoMessage;
 import io.etcdagent.datadir.StoredMember;
 import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.datadir.wal.RaftRequests;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -173,6 +174,16 @@ public final class MvccStore {
         List<Long> types = new ArrayList<>();
         walk("alarm", (key, value) -> types.add(new ProtoMessage(key).varint(2)));
         return types.contains(ALARM_CORRUPT);
+    }
+
+    /** Returns the {@link RaftRequests} that disarm all alarms. */
+    public List<ByteString> toDisarmRequests() throws IOException, CorruptionException {
+        List<ByteString> requests = new ArrayList<>();
+        walk("alarm", (key, value) -> {
+            ProtoMessage alarm = new ProtoMessage(key);
+            requests.add(RaftRequests.disarm(alarm.varint(1), alarm.varint(2)));
+        });
+        return requests;
     }
 
     /**
@@ -677,16 +688,9 @@ public final class MvccStore {
         file.walk("key", BoltFile.Order.DESCENDING, (page, index) -> page.visit(index, reader), corruptions);
     }
 
-    /** Receives a lease without its keys, with its leasepb.Lease and the position of that in the file. */
-    @FunctionalInterface
-    interface StoredLeaseVisitor {
-        void visit(Lease lease, ByteString stored, long offset) throws IOException;
-    }
-
-    void forEachLease(StoredLeaseVisitor visitor) throws IOException, CorruptionException {
-        BoltFile.ElementVisitor reader = (page, index) -> page.visit(
-                index, (key, value) -> visitor.visit(parseLease(key, value), value, page.valueOffset(index)));
-        file.walk("lease", BoltFile.Order.ASCENDING, reader, corruptions);
+    /** Visits the leases, without their keys. */
+    void forEachLease(Consumer<Lease> visitor) throws IOException, CorruptionException {
+        walk("lease", (key, value) -> visitor.accept(parseLease(key, value)));
     }
 
     /** Visits all changes up to a revision, oldest first. */

@@ -1,61 +1,56 @@
 package io.etcdagent.datadir.backend;
 
-import com.google.protobuf.CodedInputStream;
+import com.google.protobuf.ByteString;
 import io.etcdagent.datadir.CorruptionException;
+import io.etcdagent.datadir.wal.RaftRequests;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
-import java.util.function.LongConsumer;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Collectors;
 import java.util.stream.LongStream;
+import java.util.stream.Stream;
 
 /**
  * The leases of a database that last for five minutes or less. Their keys are locks and heartbeats, which describe the
- * clients as they were when the file was written, so a restore must not bring them back.
+ * clients as they were when the file was written. So a restore ends those of the backup, and keeps the present ones.
  */
 public final class ShortLeases {
 
     public static final Duration MAX_TTL = Duration.ofMinutes(5);
 
-    // The tags of TTL and RemainingTTL in leasepb.Lease, which are varints.
-    private static final int TTL_TAG = 2 << 3;
-    private static final int REMAINING_TTL_TAG = 3 << 3;
+    public static final ShortLeases NONE = new ShortLeases(new long[0]);
+
+    /** How much memory the keys that are kept may take. That is enough for some 30,000 locks. */
+    private static final long MAX_KEPT_BYTES = 8 << 20;
+
+    private static final int OVERHEAD_BYTES_PER_KEY = 200;
+
+    /** An entry of the key bucket, with its value only if it has one of these leases. */
+    @SuppressWarnings("ArrayRecordComponent") // never compared or modified
+    private record Entry(
+            long revision, byte[] key, boolean deleted, long version, long createRevision, long lease, ByteString value)
+            implements CurrentEntries.KeyEntry {}
 
     /** Sorted. */
     private final long[] ids;
 
-    /** The file offsets of the bytes that {@link #shorten} overwrites, and their new values in the lowest byte. */
-    private final long[] patches;
-
-    private ShortLeases(long[] ids, long[] patches) {
+    private ShortLeases(long[] ids) {
         this.ids = ids;
-        this.patches = patches;
     }
 
     public static ShortLeases of(MvccStore store) throws IOException, CorruptionException {
         LongStream.Builder ids = LongStream.builder();
-        LongStream.Builder patches = LongStream.builder();
-        store.forEachLease((lease, stored, offset) -> {
+        store.forEachLease(lease -> {
             if (lease.ttl() <= MAX_TTL.toSeconds()) {
                 ids.add(lease.id());
-                addPatches(stored.newCodedInput(), offset, patches);
             }
         });
-        return new ShortLeases(ids.build().sorted().toArray(), patches.build().toArray());
-    }
-
-    /** Spells 1 with as many bytes as each TTL has. Every byte of a varint but the last has its highest bit set. */
-    private static void addPatches(CodedInputStream fields, long offset, LongConsumer patches) throws IOException {
-        for (int tag = fields.readTag(); tag != 0; tag = fields.readTag()) {
-            int start = fields.getTotalBytesRead();
-            fields.skipField(tag);
-            int end = fields.getTotalBytesRead();
-            for (int position = start; position < end && (tag == TTL_TAG || tag == REMAINING_TTL_TAG); position++) {
-                int value = (position == start ? 1 : 0) | (position < end - 1 ? 0x80 : 0);
-                patches.accept(((offset + position) << Byte.SIZE) | value);
-            }
-        }
+        return new ShortLeases(ids.build().sorted().toArray());
     }
 
     public int count() {
@@ -66,16 +61,68 @@ public final class ShortLeases {
         return Arrays.binarySearch(ids, id) >= 0;
     }
 
+    /** Returns the {@link RaftRequests} that end these leases and delete their keys. */
+    public Stream<ByteString> toRevocations() {
+        return Arrays.stream(ids).mapToObj(RaftRequests::revokeLease);
+    }
+
     /**
-     * Sets each of these leases to one second, so that an etcd on the file ends them at once. Revoking them instead would
-     * take a login that may delete their keys. The numbers keep their lengths, so nothing else in the file changes.
+     * Returns the {@link RaftRequests} that give other data the short leases of a store, with their keys. These are
+     * created in their present order, which is the order of the queue for a lock.
      *
-     * @param file the one that they were read from. No etcd may have it open
+     * @param ignoredPrefix of the keys to leave out
+     * @throws IOException also if there are too many keys to hold in memory
      */
-    public void shorten(FileChannel file) throws IOException {
-        for (long patch : patches) {
-            file.write(ByteBuffer.wrap(new byte[] {(byte) patch}), patch >>> Byte.SIZE);
+    public static List<ByteString> toCreations(MvccStore store, ByteString ignoredPrefix)
+            throws IOException, CorruptionException {
+        List<Entry> keys = of(store).readKeys(store, ignoredPrefix);
+        keys.sort(Comparator.comparingLong(Entry::createRevision));
+        Set<Long> usedLeases = keys.stream().map(Entry::lease).collect(Collectors.toSet());
+        List<ByteString> requests = new ArrayList<>();
+        store.forEachLease(lease -> {
+            if (usedLeases.contains(lease.id())) {
+                requests.add(RaftRequests.grantLease(lease.id(), lease.ttl()));
+            }
+        });
+        keys.forEach(key -> requests.add(RaftRequests.put(ByteString.copyFrom(key.key()), key.value(), key.lease())));
+        return requests;
+    }
+
+    private List<Entry> readKeys(MvccStore store, ByteString ignoredPrefix) throws IOException, CorruptionException {
+        List<Entry> keys = new ArrayList<>();
+        if (ids.length == 0) {
+            return keys;
         }
-        file.force(true);
+        CurrentEntries.Entries<Entry> entries = consumer -> store.forEachChangeBackward(
+                Long.MAX_VALUE, (change, entryKey, entryValue) -> consumer.accept(toEntry(change)));
+        AtomicLong bytes = new AtomicLong();
+        new CurrentEntries<>(entries, store.readCompaction().finishedRevision(), CurrentEntries.MAX_SLOTS)
+                .forEach((entry, isCurrent) -> {
+                    if (isCurrent
+                            && contains(entry.lease())
+                            && !ByteString.copyFrom(entry.key()).startsWith(ignoredPrefix)
+                            && bytes.addAndGet((long) entry.key().length
+                                            + entry.value().size()
+                                            + OVERHEAD_BYTES_PER_KEY)
+                                    <= MAX_KEPT_BYTES) {
+                        keys.add(entry);
+                    }
+                });
+        if (bytes.get() > MAX_KEPT_BYTES) {
+            throw new IOException("the keys with a short lease take more than " + (MAX_KEPT_BYTES >> 20) + " MiB");
+        }
+        return keys;
+    }
+
+    private Entry toEntry(MvccStore.Change change) {
+        return new Entry(
+                change.revision(),
+                change.key().toByteArray(),
+                change.deleted(),
+                change.version(),
+                change.createRevision(),
+                change.lease(),
+                // A copy, because the change is a view of a page.
+                contains(change.lease()) ? ByteString.copyFrom(change.value().toByteArray()) : ByteString.EMPTY);
     }
 }

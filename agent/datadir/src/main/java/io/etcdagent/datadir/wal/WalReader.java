@@ -121,6 +121,11 @@ public final class WalReader implements Closeable {
         return position;
     }
 
+    /** Returns the running CRC, with which a writer continues once the reader is at the end. */
+    CRC32C checksum() {
+        return crc;
+    }
+
     /** Returns the corruption that stopped the reader, if any. */
     public Optional<WalCorruption> corruption() {
         return Optional.ofNullable(corruption);

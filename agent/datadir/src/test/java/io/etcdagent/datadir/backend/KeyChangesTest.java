@@ -2,23 +2,17 @@ package io.etcdagent.datadir.backend;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
-import static org.junit.jupiter.api.Assertions.assertTrue;
+import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import com.google.protobuf.ByteString;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.KeyChanges.Kind;
 import io.etcdagent.datadir.testing.StoreWriter;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
-import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
@@ -29,13 +23,13 @@ class KeyChangesTest {
                 .requireIntact();
     }
 
-    private static Map<String, Kind> compare(StoreWriter backup, StoreWriter present, int keysPerPass)
-            throws Exception {
+    private static Map<String, Kind> compare(
+            StoreWriter backup, StoreWriter present, boolean keepsLocks, int keysPerPass) throws Exception {
         Map<String, Kind> changes = new TreeMap<>();
         return read(
                 backup,
                 restored -> read(present, current -> {
-                    new KeyChanges(restored, current, () -> {})
+                    new KeyChanges(restored, current, keepsLocks ? ShortLeases.of(current) : ShortLeases.NONE, () -> {})
                             .forEach(
                                     (key, kind) ->
                                             assertNull(changes.put(new String(key, StandardCharsets.UTF_8), kind)),
@@ -76,24 +70,31 @@ class KeyChangesTest {
                         "event", Kind.COMES_BACK,
                         "lock", Kind.VANISHES,
                         "new", Kind.VANISHES),
-                compare(history(), present, keysPerPass));
+                compare(history(), present, false, keysPerPass));
     }
 
     @Test
-    void shorten_setsOnlyShortLeasesToOneSecond(@TempDir Path directory) throws Exception {
-        Path file = Files.write(
-                directory.resolve("db"),
-                history().lease(3, 5).lease(4, 128).lease(Long.MAX_VALUE, 3600).write());
+    void forEach_presentLocksAreKept_noneOfThemDiffers() throws Exception {
+        StoreWriter present = history()
+                .put("lock", new byte[] {2}, 1)
+                .put("same", new byte[] {2}, 1)
+                .put("new-lock", new byte[] {2}, 1)
+                .put("new-event", new byte[] {2}, 2);
 
-        try (FileChannel channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
-            MvccStore.read(file, ShortLeases::of).requireIntact().shorten(channel);
+        assertEquals(Map.of("new-event", Kind.VANISHES), compare(history(), present, true, 1000));
+    }
+
+    @Test
+    void toCreations_tooManyKeys_keepsNoneInsteadOfSome() {
+        StoreWriter present = history();
+        for (int i = 0; i < 9; i++) {
+            present.put("large-" + i, new byte[1 << 20], 1);
         }
 
-        assertEquals(
-                List.of(1L, 301L, 1L, 1L, 3600L),
-                MvccStore.read(file, MvccStore::leases).requireIntact().leases().stream()
-                        .map(MvccStore.Lease::ttl)
-                        .toList());
-        assertTrue(MvccStore.read(file, MvccStore::check).value().valid());
+        IOException error = assertThrows(
+                IOException.class,
+                () -> read(present, store -> ShortLeases.toCreations(store, ByteString.copyFromUtf8("/own/"))));
+
+        assertEquals("the keys with a short lease take more than 8 MiB", error.getMessage());
     }
 }

@@ -1,6 +1,7 @@
 package io.etcdagent.datadir.testing;
 
 import com.google.protobuf.ByteString;
+import io.etcd.jetcd.api.AlarmRequest;
 import io.etcd.jetcd.api.CompactionRequest;
 import io.etcd.jetcd.api.DefragmentRequest;
 import io.etcd.jetcd.api.HashKVRequest;
@@ -131,6 +132,16 @@ public final class EtcdFixture implements AutoCloseable {
                 .withDeadlineAfter(1, TimeUnit.MINUTES)
                 .leaseGrant(LeaseGrantRequest.newBuilder().setTTL(seconds).build())
                 .getID();
+    }
+
+    /** Raises an alarm by its number, since the client's enum lacks CORRUPT, which is 2. */
+    public void raiseAlarm(int type) {
+        var unused = maintenance()
+                .alarm(AlarmRequest.newBuilder()
+                        .setAction(AlarmRequest.AlarmAction.ACTIVATE)
+                        .setMemberID(member().id())
+                        .setAlarmValue(type)
+                        .build());
     }
 
     public StatusResponse status() {

@@ -79,10 +79,12 @@ public final class EtcdFiles {
             return bytes;
         }
 
-        /** The agent edits a database only to shorten its leases. Here, they keep their TTLs, and so merely expire later. */
+        /** Applies the entries that the agent has appended to a WAL. */
         @Override
         public Content afterWrite(byte[] written) {
-            return kind == Kind.DATABASE && written.length == bytes().length ? this : Content.of(written);
+            return kind == Kind.WAL_ENTRIES && written.length > bytes().length
+                    ? new EtcdFile(kind, AppendedEntries.apply(data, written, bytes().length))
+                    : Content.of(written);
         }
 
         @Override
@@ -199,8 +201,14 @@ public final class EtcdFiles {
         Map<Long, Entry> entries = new TreeMap<>();
         for (KeyValue key : data.keys("")) {
             long revision = key.modRevision();
-            byte[] value =
-                    message(Protobuf.bytes(1, utf8(key.key())), varint(2, revision), varint(3, revision), varint(4, 1));
+            byte[] value = message(
+                    Protobuf.bytes(1, utf8(key.key())),
+                    varint(2, revision),
+                    varint(3, revision),
+                    varint(4, 1),
+                    key.lease() == 0
+                            ? new byte[0]
+                            : message(Protobuf.bytes(5, utf8(key.value())), varint(6, key.lease())));
             entries.put(revision, Entry.of(StoreWriter.revisionKey(revision, ""), value));
         }
         if (data.revision() > Math.max(1, data.compactRevision())) {

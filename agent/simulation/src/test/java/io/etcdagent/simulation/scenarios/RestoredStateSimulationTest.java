@@ -1,11 +1,13 @@
 package io.etcdagent.simulation.scenarios;
 
+import static org.junit.jupiter.api.Assertions.assertDoesNotThrow;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.ctl.restore.RebuildResult;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.simulation.etcd.EtcdData;
@@ -21,6 +23,9 @@ import java.util.List;
 import java.util.Optional;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.function.Executable;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** Checks what a restore with a list of hosts keeps as it is now, and what it does not bring back. */
 @Tag("ci")
@@ -30,12 +35,14 @@ class RestoredStateSimulationTest {
     private static final String FILE = "/srv/etcd.db";
 
     /** Backs up the first host, and restores that backup as a file. Returns the new cluster's data. */
-    private static EtcdData backUpAndRestore(RepairFixture fixture, List<SimulatedHost> listed) throws Exception {
+    private static EtcdData backUpAndRestore(RepairFixture fixture, List<SimulatedHost> listed, Executable inBetween)
+            throws Exception {
         SimulatedHost host = fixture.hosts.get(0);
         Shell shell = new Shell(fixture.scheduler, fixture.etcd, (ignored, command) -> outcome -> {});
         assertEquals(
                 Statistics.Outcome.SUCCEEDED,
                 shell.run(host, "etcd-agentctl backup now").outcome());
+        assertDoesNotThrow(inBetween);
         SimulatedHost.DataCopy backup = host.restorableCopies().stream()
                 .filter(copy -> copy.path().startsWith(SimulatedDisk.BACKUP_DIRECTORY))
                 .findFirst()
@@ -58,7 +65,7 @@ class RestoredStateSimulationTest {
             SimulatedHost learner = UnusualMemberSimulationTest.addLearner(scheduler, fixture);
             listed.add(scheduler.random().nextInt(listed.size()), learner);
 
-            EtcdData data = backUpAndRestore(fixture, listed);
+            EtcdData data = backUpAndRestore(fixture, listed, () -> {});
 
             assertEquals(3, data.members().voters().size());
             assertEquals(
@@ -70,8 +77,9 @@ class RestoredStateSimulationTest {
         });
     }
 
-    @Test
-    void restore_backupHasLeases_noClientSeesKeyOfShortOne() {
+    @ParameterizedTest
+    @ValueSource(booleans = {true, false})
+    void restore_lockHasChangedHands_staysWithItsHolderOrIsFree(boolean hasQuorum) {
         Scheduler.runMany(Scheduler.longRuns(2), scheduler -> {
             RepairFixture fixture = new RepairFixture(scheduler, 3);
             ClusterId oldCluster = fixture.etcd.servingClusters().get(0).data().clusterId();
@@ -83,15 +91,28 @@ class RestoredStateSimulationTest {
                             .put("/lock", "pg1", client.grantLease(Duration.ofMinutes(5), TIMEOUT))
                             .put("/event", "x", client.grantLease(Duration.ofHours(1), TIMEOUT)),
                     TIMEOUT);
+            List<String> holders = hasQuorum ? List.of("pg2") : List.of();
             scheduler.addInvariant(
-                    "the lock does not come back",
+                    "the lock is never with another client, nor free while its holder is known",
                     () -> fixture.etcd.servingClusters().stream()
                             .map(ServingCluster::data)
                             .allMatch(data -> data.clusterId().equals(oldCluster)
-                                    || data.keys("/lock").isEmpty()));
+                                    || data.keys("/lock").stream()
+                                            .map(KeyValue::value)
+                                            .toList()
+                                            .equals(holders)));
 
-            assertEquals(
-                    1, backUpAndRestore(fixture, fixture.hosts).keys("/event").size());
+            EtcdData restored = backUpAndRestore(fixture, fixture.hosts, () -> {
+                client.commit(
+                        Transaction.begin().put("/lock", "pg2", client.grantLease(Duration.ofMinutes(5), TIMEOUT)),
+                        TIMEOUT);
+                if (!hasQuorum) {
+                    fixture.hosts.subList(1, 3).forEach(host -> host.unit().stopManually());
+                    scheduler.sleep(Duration.ofSeconds(30), "the quorum is lost");
+                }
+            });
+
+            assertEquals(1, restored.keys("/event").size());
         });
     }
 }
