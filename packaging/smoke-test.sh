@@ -19,7 +19,8 @@ the package's dependencies and the group etcd-agent.
   PACKAGE          a .deb, which apt-get installs, or an .rpm, which dnf installs
   ETCD_DIRECTORY   the programs of etcd 3.4 or later, such as an
                    unpacked release. On Debian and Ubuntu, the default is to
-                   download and unpack the distribution's packages.
+                   download and unpack the distribution's packages, which
+                   are too old in Debian 11 and Ubuntu 22.04.
 
 Exits with 0 if the test passed, 1 if it failed, and 2 if it did not start.
 END
@@ -94,6 +95,14 @@ download_etcd() {
     run find "$work/download" -name '*.deb' -exec dpkg-deb --extract {} "$work/etcd" ';'
 }
 
+# The etcdctl of 3.3, which Ubuntu 22.04 has, speaks the v2 API. The test would fail through no fault of the package.
+check_etcd_version() {
+    output=$(timeout "$command_timeout" etcd --version 2>&1)
+    printf '\n# etcd --version\n%s\n' "$output"
+    grep -qE '^etcd Version: (3[.]([4-9]|[1-9][0-9])|[4-9])[.]' <<<"$output" ||
+        refuse "it needs an etcd 3.4 or later that runs on this host. Give a directory with its etcd and etcdctl as the second argument."
+}
+
 # TLS is on, because that is where a new JDK has broken the native binary.
 create_certificates() (
     local new_key=(-newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes)
@@ -135,7 +144,7 @@ set_up_etcd() {
         # etcdutl was added in 3.5.
         [ ! -e "$etcd_directory/$program" ] || install -m 0755 "$etcd_directory/$program" "$programs" || fail "cannot install $program."
     done
-    run etcd --version
+    check_etcd_version
     if ! id etcd >/dev/null 2>&1; then
         run useradd --system --user-group --no-create-home --home-dir "$data_directory" --shell /usr/sbin/nologin etcd
         has_created_user=yes

@@ -43,6 +43,17 @@ scenario_smoke_test_refuses_host_with_data() {
     smoke_host=host1 assert exits_with 2 run_smoke_test "$agent_package"
 }
 
+scenario_smoke_test_refuses_old_etcd() {
+    local old
+    old=$(etcd_directory 3.3) || return 1
+    assert create_host_without_etcd || return 1
+    etcd_binaries=$old assert exits_with 2 run_smoke_test "$agent_package" || return 1
+    assert output_contains 'etcd Version: 3.3' || return 1
+    assert output_contains 'as the second argument' || return 1
+    assert on_host "$smoke_host" test ! -e /usr/bin/etcd -a ! -e /usr/bin/etcd-agentctl || return 1
+    host_destroy "$smoke_host"
+}
+
 create_host_without_etcd() {
     host_create "$smoke_host" "${smoke_host#host}" || return 1
     host_boot "$smoke_host" || return 1
