@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.settings.UnsupportedArch;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.files.DataDirectory.PinnedStaging;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
@@ -62,8 +63,7 @@ public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, 
             "tls-max-version",
             "peer-cert-allowed-cn",
             "peer-cert-allowed-hostname",
-            "feature-gates",
-            "unsupported-arch");
+            "feature-gates");
 
     private static final List<String> COPIED_BOOLEAN_SETTINGS = List.of(
             "peer-client-cert-auth",
@@ -157,12 +157,17 @@ public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, 
     /** Returns the version of the unit's etcd, or empty if the agent cannot run it. */
     public Optional<EtcdVersion> version() {
         try {
-            return check() instanceof JoinSupport.Supported supported
-                    ? EtcdOutput.findVersion(launcher.run(
-                                    new Command(List.of(supported.program().toString(), "--version"), VERSION_TIMEOUT))
-                            .stdout())
-                    : Optional.empty();
-        } catch (IOException ignored) {
+            NextStart nextStart = reader.read();
+            if (!(check(nextStart) instanceof JoinSupport.Supported supported)) {
+                return Optional.empty();
+            }
+            Command command = new Command(
+                    List.of(supported.program().toString(), "--version"),
+                    VERSION_TIMEOUT,
+                    Optional.of(UnsupportedArch.variables(nextStart)),
+                    Optional.empty());
+            return EtcdOutput.findVersion(launcher.run(command).stdout());
+        } catch (IOException | UnitException ignored) {
             // The preflight runs the same program, and reports the error.
             return Optional.empty();
         }
@@ -214,19 +219,19 @@ public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, 
         try {
             Map<String, String> settings = settings(nextStart.settings(), pinned.directory(), initialCluster);
             settings.putAll(otherSettings);
-            return start(supported.program(), settings, pinned);
+            Map<String, String> environment = new HashMap<>(UnsupportedArch.variables(nextStart));
+            settings.forEach((flag, value) -> environment.put(EtcdSettings.variable(flag), value));
+            return start(supported.program(), environment, pinned);
         } catch (IOException e) {
             pinned.close();
             throw e;
         }
     }
 
-    private Instance start(Path program, Map<String, String> settings, PinnedStaging pinned) throws IOException {
+    private Instance start(Path program, Map<String, String> environment, PinnedStaging pinned) throws IOException {
         DataDirectory staging = pinned.directory();
         Path logFile = staging.path().resolve("etcd.log");
         List<String> argv = List.of(program.toString(), "--data-dir=" + staging.path());
-        Map<String, String> environment = new HashMap<>();
-        settings.forEach((flag, value) -> environment.put(EtcdSettings.variable(flag), value));
         Files.write(logFile, new byte[0]);
         InputStream output = Files.newInputStream(logFile);
         try {

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.settings.UnsupportedArch;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.time.Deadline;
@@ -175,6 +176,8 @@ final class EtcdValidator {
                 .matcher(result.stderr())
                 .results()
                 .map(match -> match.group(1))
+                // etcd calls it unrecognized, but would not start without it.
+                .filter(name -> !name.equals(UnsupportedArch.VARIABLE))
                 .collect(Collectors.toCollection(TreeSet::new));
     }
 
@@ -269,6 +272,7 @@ final class EtcdValidator {
         // etcd quotes fragments of an invalid value, which no pattern could find in its output.
         arguments.forEach(argument -> command.add(Redaction.dropOverrun(argument)));
         Map<String, String> environment = new HashMap<>(variables);
+        environment.putAll(UnsupportedArch.variables(nextStart));
         environment.replaceAll((name, value) -> Redaction.dropOverrun(value));
         return launcher.run(new Command(
                 command,
