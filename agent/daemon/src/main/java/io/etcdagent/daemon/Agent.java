@@ -57,6 +57,7 @@ import java.nio.file.Path;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.ExecutorService;
+import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
 /**
@@ -68,12 +69,14 @@ public final class Agent implements AutoCloseable {
     /**
      * What the agent needs of its process, in addition to the {@link Platform}. The simulation replaces all of it.
      *
+     * @param renamed whether the host has another name than the one in {@code identity}
      * @param probeExecutor runs the parallel requests of a health check
      * @param supervised whether systemd restarts the agent after it exits
      * @param listenerError returns the TLS listener's error, if any, for the health report
      */
     public record Host(
             NodeIdentity identity,
+            BooleanSupplier renamed,
             EtcdUnit unit,
             RebootCheck rebootCheck,
             BackupHooks backupHooks,
@@ -188,6 +191,7 @@ public final class Agent implements AutoCloseable {
                 configTracker,
                 host.unit(),
                 cluster::latestView,
+                host.renamed(),
                 () -> host.supervised() && operations.current().isEmpty());
         access.health().setUnitListener(selfRestart::onUnitState);
         InvalidValueScanner invalidValues = new InvalidValueScanner(

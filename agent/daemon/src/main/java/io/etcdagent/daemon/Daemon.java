@@ -80,9 +80,11 @@ final class Daemon implements AutoCloseable {
         threads = new ThreadPools();
         tls = config.tls().map(files -> new ClientTls(files, time::nanos));
         ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
+        NodeIdentity identity = new NodeIdentity(
+                NodeIdentity.readHostName(), version, unit.name(), platform.unitKind(config), unit.spelling());
         host = new Agent.Host(
-                new NodeIdentity(
-                        NodeIdentity.readHostName(), version, unit.name(), platform.unitKind(config), unit.spelling()),
+                identity,
+                identity::isHostRenamed,
                 unit,
                 platform.createRebootCheck(),
                 platform.createBackupHooks(config, stateDirectory, time),

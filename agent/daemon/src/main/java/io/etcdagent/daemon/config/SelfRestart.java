@@ -15,7 +15,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides when the agent must exit so that systemd restarts it. The TLS context and the components that
+ * Decides when the agent must exit so that systemd restarts it. The host name, the TLS context and the components that
  * replace the member's data are set up only at startup. The agent never restarts during an operation. Thread-safe.
  */
 public final class SelfRestart {
@@ -28,6 +28,7 @@ public final class SelfRestart {
     private final ConfigTracker config;
     private final EtcdUnit unit;
     private final Supplier<ClusterView> latestView;
+    private final BooleanSupplier hostRenamed;
     private final BooleanSupplier canRestart;
     private final CountDownLatch requested = new CountDownLatch(1);
     private volatile @Nullable String reason;
@@ -38,10 +39,15 @@ public final class SelfRestart {
      * @param canRestart whether the agent runs under systemd and has no running operation
      */
     public SelfRestart(
-            ConfigTracker config, EtcdUnit unit, Supplier<ClusterView> latestView, BooleanSupplier canRestart) {
+            ConfigTracker config,
+            EtcdUnit unit,
+            Supplier<ClusterView> latestView,
+            BooleanSupplier hostRenamed,
+            BooleanSupplier canRestart) {
         this.config = config;
         this.unit = unit;
         this.latestView = latestView;
+        this.hostRenamed = hostRenamed;
         this.canRestart = canRestart;
     }
 
@@ -51,6 +57,9 @@ public final class SelfRestart {
         // Files that no etcd runs with are untried, so they replace only those with which the agent is shut out.
         if (state.mainPid() != 0 || latestView.get().isMajorityFailingTls()) {
             checkConnectionSettings();
+        }
+        if (hostRenamed.getAsBoolean()) {
+            request("The host has a new name.");
         }
     }
 

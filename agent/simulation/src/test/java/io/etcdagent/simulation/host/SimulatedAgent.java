@@ -46,6 +46,7 @@ public final class SimulatedAgent {
         SimulatedUnit unit = host.unit();
         Agent.Host agentHost = new Agent.Host(
                 new NodeIdentity(host.name(), "1", unit.name(), "systemd", unit.spelling()),
+                () -> false,
                 unit,
                 /* rebootCheck= */ () -> true,
                 newBackupHooks(),
