@@ -24,3 +24,16 @@ create_admin_host() {
 install_ctl_on_admin() {
     cp "$agent_package" "$(host_root "$admin_host")/root/etcd-agent.deb" && exits_with 0 on_admin dpkg -i /root/etcd-agent.deb
 }
+
+# configure_ssh LINE…: replaces root's ssh configuration on the admin host.
+configure_ssh() { printf '%s\n' "$@" >"$(host_root "$admin_host")/root/.ssh/config"; }
+
+# unpack_on_host HOST PACKAGE…: adds the files of Debian's packages, which saves building another image.
+unpack_on_host() {
+    local package name
+    for package in "${@:2}"; do
+        name=$package-$host_release
+        [ -d "$cache/$name" ] || with_cache_lock fetch_packages "$name" "$host_release" '' "$package" || return 1
+        tar -C "$cache/$name" -c . | tar -C "$(host_root "$1")" -x --keep-directory-symlink --skip-old-files || return 1
+    done
+}

@@ -237,6 +237,106 @@ scenario_remote_roles_and_addresses() {
         assert exits_with 2 remotely stop
 }
 
+scenario_remote_jump_host_errors() {
+    local proxy
+    assert create_operator || return 1
+    for proxy in 'ProxyJump nobody@host1' 'ProxyJump nobody@host1,host3' 'ProxyCommand ssh -W %h:%p nobody@host1'; do
+        configure_ssh 'PasswordAuthentication no' 'Host host2' "$proxy"
+        assert exits_with 6 on_admin etcd-agentctl --host ssh://host2 lock || return 1
+        log "$output"
+        assert output_contains 'jump host: nobody@host1: Permission denied' || return 1
+    done
+
+    configure_ssh 'Host host2' 'ProxyCommand no-such-proxy %h'
+    assert exits_with 6 on_admin etcd-agentctl --host ssh://host2 lock || return 1
+    assert output_contains 'no-such-proxy: not found' || return 1
+
+    configure_ssh 'Host host2 host7' 'ProxyJump ops@host1:22,host3'
+    assert exits_with 6 on_admin etcd-agentctl --host ssh://host7 lock || return 1
+    assert output_contains 'No route to host' || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host ssh://host2 lock || return 1
+    assert await 10 is_logged_out || return 1
+    configure_ssh
+}
+
+# The operator takes longer for the password than --timeout allows, and cannot answer two prompts at once.
+scenario_remote_jump_host_prompts() {
+    local proxy operator=(on_admin env SSH_ASKPASS=/root/answer SSH_ASKPASS_REQUIRE=force etcd-agentctl --timeout 3)
+    assert create_operator || return 1
+    assert on_host host1 sh -c 'useradd gate && echo gate:sesame | chpasswd' || return 1
+    on_host "$admin_host" install -m 0755 /dev/stdin /root/answer <<<$'#!/bin/sh\necho >>/run/prompts; flock -n /run/prompts sleep 4 && echo sesame'
+    for proxy in 'ProxyJump gate@host1' 'ProxyCommand ssh -q -W %h:%p gate@host1'; do
+        configure_ssh 'Host host2' "$proxy"
+        assert exits_with 0 "${operator[@]}" --host ssh://host2 lock || return 1
+    done
+    configure_ssh 'Host host2 host3' 'ProxyJump gate@host1'
+    assert exits_with 0 "${operator[@]}" --host ssh://host2,ssh://host3 health || return 1
+    assert [ "$(on_admin grep -c '' /run/prompts)" = 4 ] || return 1
+    configure_ssh
+}
+
+# The unknown keyword stands for UseKeychain, in a file that is shared with macOS.
+scenario_remote_interactive_ssh_settings() {
+    local setting
+    expected_down=(host2)
+    assert create_operator || return 1
+    for setting in 'RemoteCommand tmux attach' 'SessionType none' 'StdinNull yes' 'ForkAfterAuthentication yes'; do
+        configure_ssh "$setting"
+        assert exits_with 0 on_admin etcd-agentctl --host ssh://host2 lock || return 1
+    done
+    configure_ssh 'IgnoreUnknown Unheard' 'Unheard yes' 'RemoteCommand tmux attach' 'RequestTTY force' 'SessionType none' 'StdinNull yes' \
+        'ForkAfterAuthentication yes' 'PermitLocalCommand yes' 'LocalCommand touch /run/local' 'ExitOnForwardFailure yes' 'RemoteForward 22 localhost:22'
+    assert exits_with 0 on_admin sh -c 'echo input | etcd-agentctl --host ssh://host2 restart --settle 0 -- sed "s/.*/<&>/"' || return 1
+    assert output_contains '<input>' || return 1
+    assert on_admin test ! -e /run/local || return 1
+    assert await 10 is_logged_out || return 1
+
+    configure_ssh 'LogLevel QUIET' 'PasswordAuthentication no'
+    assert exits_with 6 on_admin etcd-agentctl --host ssh://nobody@host2 lock || return 1
+    assert output_contains 'Permission denied' || return 1
+    configure_ssh
+}
+
+scenario_remote_login_shells() {
+    local shell reason='urgent!now, it'\''s "C:\\new\"'
+    local words=($'two\nlines\n' '!!' "it's" "\\\\" "\\" '\0101\c' '' '$HOME `id` "*" {a,b} ~' '=sh' '%self' '-n' $'\t日本')
+    expected_down=(host2)
+    assert create_operator || return 1
+    assert unpack_on_host host2 tcsh fish fish-common libpcre2-32-0 zsh || return 1
+    for shell in /bin/tcsh /usr/bin/fish /bin/zsh; do
+        assert on_host host2 usermod -s "$shell" ops || return 1
+        assert exits_with 0 on_admin etcd-agentctl --host ssh://ops@host2 restart --settle 0 --reason "$reason" -- \
+            sh -c $'printf "%s\\0" "$@" >/run/words\n' sh "${words[@]}" || return 1
+        assert cmp <(printf '%s\0' "${words[@]}") <(on_host host2 cat /run/words) || return 1
+        assert exits_with 0 ctl host2 history || return 1
+        assert output_contains "$reason" || return 1
+        assert await_idle_cluster || return 1
+    done
+    assert on_host host2 usermod -s /bin/sh ops
+}
+
+# Whatever the client asks for, sshd runs the bridge, which exits with 0.
+scenario_remote_forced_command() {
+    assert create_operator || return 1
+    assert add_login forced host2 || return 1
+    assert on_host host2 sh -c 'echo "forced ALL=(root) NOPASSWD: /usr/bin/etcd-agentctl dial-stdio" >/etc/sudoers.d/forced' || return 1
+    assert on_host host2 sed -i 's/^/restrict,command="sudo etcd-agentctl dial-stdio" /' /home/forced/.ssh/authorized_keys || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host ssh://forced@host2 restart --dry-run || return 1
+    assert exits_with 3 on_admin etcd-agentctl --host ssh://forced@host2 restart -- true || return 1
+    assert output_contains 'sshd forces the command'
+}
+
+# host2 would go first, if it were not the caller's own host.
+scenario_remote_own_host_is_renamed() {
+    assert create_operator || return 1
+    assert make_leader host1 || return 1
+    assert cp "$(host_root "$admin_host")"/root/.ssh/{id_ed25519,known_hosts} "$(host_root host2)/root/.ssh" || return 1
+    assert rename_host host2 renamed || return 1
+    assert exits_with 0 ctl host2 --host ssh://host2,ssh://host3,ssh://host1 rolling-restart --reboot --dry-run || return 1
+    assert output_contains 'The order would be host3, host1, host2.' || return 1
+    assert rename_host host2 host2
+}
+
 scenario_remote_rolling_restart_with_curl() {
     expected_down=("${cluster_hosts[@]}")
     assert exits_with 0 on_host host1 sh -ec "$(grep '^curl ' "$root/protocol/README.md")" || return 1
@@ -424,6 +524,9 @@ json_value() { python3 -c "import json, sys; document = json.load(sys.stdin); pr
 remotely() { on_admin etcd-agentctl --host "$ssh_hosts" "$@"; }
 
 remote_health_matches() { output=$(remotely health 2>&1); tr '\n' ' ' <<<"$output" | grep -qE "$1"; }
+
+# rename_host HOST NAME: returns once the agent has the new name.
+rename_host() { on_host "$1" hostname "$2" && await 30 api_reports "$1" /v1/health "\"host\":\"$2\"" && await_idle_cluster; }
 
 has_no_leader() { [ -z "$(status_field "$1" leader)" ]; }
 

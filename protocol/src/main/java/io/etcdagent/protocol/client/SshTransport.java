@@ -1,6 +1,5 @@
 package io.etcdagent.protocol.client;
 
-import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.client.AgentUnreachableException.Reason;
 import java.io.IOException;
 import java.io.InputStream;
@@ -9,8 +8,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.regex.Matcher;
-import java.util.regex.Pattern;
 
 /**
  * Connects to the socket of a remote agent through the caller's own {@code ssh}, with its configuration, keys and
@@ -21,13 +18,6 @@ import java.util.regex.Pattern;
 public final class SshTransport extends Transport {
 
     public static final String SCHEME = "ssh://";
-
-    /**
-     * Matches a destination's user, host and port. ssh passes both names to a shell in a ProxyCommand, so neither may
-     * have a special character or look like an option.
-     */
-    private static final Pattern DESTINATION = Pattern.compile(
-            SCHEME + "(?:(\\w[\\w.@-]*)@)?(?:\\[([0-9A-Fa-f:.]+)]|(\\w[\\w.-]*))(?::([1-9][0-9]{0,4}))?");
 
     /**
      * The command that runs the bridge, as root if sudo allows it. It calls sh, because the login shell need not be a
@@ -53,10 +43,6 @@ public final class SshTransport extends Transport {
     /** The time for answering ssh's prompts. A host that does not respond is bounded by ConnectTimeout. */
     private static final Duration LOGIN_TIMEOUT = Duration.ofMinutes(1);
 
-    /** What OpenSSH and a shell print if the host is up, but does not let the caller in or lacks the bridge. */
-    private static final Pattern REJECTION =
-            Pattern.compile("Permission denied|Host key|[Aa]uthentication|etcd-agentctl|not available");
-
     /** The lock that lets only one ssh at a time prompt on the terminal of this process. */
     private static final Object TERMINAL = new Object();
 
@@ -80,21 +66,13 @@ public final class SshTransport extends Transport {
     }
 
     SshTransport(String address, String program) {
-        Matcher match = DESTINATION.matcher(address);
-        if (!match.matches()) {
-            throw new IllegalArgumentException("invalid address '" + address + "': expected ssh://[USER@]HOST[:PORT]");
-        }
+        SshDestination destination = SshDestination.parse(address)
+                .filter(parsed -> address.startsWith(SCHEME))
+                .orElseThrow(() -> new IllegalArgumentException(
+                        "invalid address '" + address + "': expected ssh://[USER@]HOST[:PORT]"));
         this.address = address;
-        this.host = match.group(2) == null ? match.group(3) : match.group(2);
-        List<String> destination = new ArrayList<>();
-        if (match.group(1) != null) {
-            destination.addAll(List.of("-l", match.group(1)));
-        }
-        if (match.group(4) != null) {
-            destination.addAll(List.of("-p", match.group(4)));
-        }
-        destination.addAll(List.of("--", host));
-        this.login = new SshLogin(program, destination);
+        this.host = destination.host();
+        this.login = new SshLogin(program, destination.arguments());
     }
 
     @Override
@@ -116,14 +94,16 @@ public final class SshTransport extends Transport {
      * @throws IOException if ssh cannot be run, or the transport is closed
      */
     public ProcessBuilder ctlProcess(List<String> arguments, boolean withTerminal) throws IOException {
-        List<String> words = new ArrayList<>(List.of("exec"));
+        List<String> words = new ArrayList<>();
         if (!withTerminal) {
             words.addAll(List.of("sh", "-c", RELAY_SCRIPT, "sh"));
         }
         words.addAll(List.of("sh", "-c", CTL_SCRIPT, "sh"));
         words.addAll(arguments);
         return login.session(
-                List.of(withTerminal ? "-qt" : "-T", connectTimeout(LOGIN_TIMEOUT)), ShellWords.join(words));
+                List.of(withTerminal ? "-qt" : "-T", connectTimeout(LOGIN_TIMEOUT)),
+                /* mayPrompt= */ true,
+                LoginShell.toCommandLine(words));
     }
 
     /** Logs out. No connection can be opened afterward. */
@@ -135,16 +115,15 @@ public final class SshTransport extends Transport {
     Connection connect(Duration timeout) throws AgentUnreachableException {
         if (!needsPrompts) {
             try {
-                return openSession(timeout, List.of("-o", "BatchMode=yes"));
+                return openSession(timeout, /* mayPrompt= */ false);
             } catch (AgentUnreachableException e) {
-                if (e.reason() != Reason.SSH_REJECTED) {
+                if (!needsPrompts) {
                     throw e;
                 }
-                needsPrompts = true;
             }
         }
         synchronized (TERMINAL) {
-            return openSession(timeout, List.of());
+            return openSession(timeout, /* mayPrompt= */ true);
         }
     }
 
@@ -152,12 +131,14 @@ public final class SshTransport extends Transport {
         return "-oConnectTimeout=" + Math.max(1, timeout.toSeconds());
     }
 
-    private Connection openSession(Duration timeout, List<String> promptOptions) throws AgentUnreachableException {
-        List<String> options = new ArrayList<>(List.of("-T", connectTimeout(timeout)));
-        options.addAll(promptOptions);
+    private Connection openSession(Duration timeout, boolean mayPrompt) throws AgentUnreachableException {
+        // ConnectTimeout runs until the host's first line, and so also while a jump host prompts.
+        Duration untilFirstLine = mayPrompt && login.hasJumpHost() ? timeout.plus(LOGIN_TIMEOUT) : timeout;
+        // Another level would hide the cause of a failure, or bury it.
+        List<String> options = List.of("-T", "-oLogLevel=INFO", connectTimeout(untilFirstLine));
         Process process;
         try {
-            process = login.session(options, REMOTE_COMMAND).start();
+            process = login.session(options, mayPrompt, REMOTE_COMMAND).start();
         } catch (IOException e) {
             // The root cause, which would be shown instead, does not name the program.
             throw new AgentUnreachableException(Reason.SSH_FAILED, address, new IOException(e.getMessage()));
@@ -179,12 +160,14 @@ public final class SshTransport extends Transport {
                 throw new AgentUnreachableException(reason, address, null);
             }
         }
-        List<String> lines = errors.lines();
-        String cause = lines.isEmpty() ? "it has printed no error" : lines.get(lines.size() - 1);
+        SshFailure failure = SshFailure.of(errors.text(), login.readProxyErrors(), login.hasJumpHost());
+        if (failure.mayNeedPrompt()) {
+            needsPrompts = true;
+        }
         throw new AgentUnreachableException(
-                lines.stream().anyMatch(REJECTION.asPredicate()) ? Reason.SSH_REJECTED : Reason.SSH_FAILED,
+                failure.reason(),
                 address,
-                new IOException(connection.hasTimedOut() ? "the login timed out" : cause));
+                new IOException(connection.hasTimedOut() ? "the login timed out" : failure.cause()));
     }
 
     /** Reads the status in the bridge's greeting, if any. Skips whatever the remote user's startup files print. */
@@ -234,16 +217,13 @@ public final class SshTransport extends Transport {
             }
         }
 
-        List<String> lines() {
+        String text() {
             try {
                 reader.join(EXIT_MILLIS);
             } catch (InterruptedException e) {
                 Thread.currentThread().interrupt();
             }
-            return text.lines()
-                    .map(String::strip)
-                    .filter(line -> !line.isEmpty())
-                    .toList();
+            return text;
         }
     }
 }

@@ -54,6 +54,11 @@ public final class StdioBridge {
         }
     }
 
+    /** Returns whether the output of a session is that of the bridge. */
+    public static boolean hasGreeted(String output) {
+        return output.contains(GREETING);
+    }
+
     private static void greet(OutputStream out, String status) throws IOException {
         out.write((GREETING + status + "\n").getBytes(StandardCharsets.US_ASCII));
         out.flush();

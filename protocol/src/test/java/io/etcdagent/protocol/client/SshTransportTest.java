@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -30,10 +31,16 @@ class SshTransportTest {
     @TempDir
     private Path directory;
 
-    /** Returns a transport whose ssh reports a master of the user's own, and runs the script for each session. */
+    /**
+     * Returns a transport whose ssh prints the file "config" as its configuration, reports a master of the user's own, and
+     * runs the script for each session.
+     */
     private SshTransport withScript(String address, String script) throws IOException {
-        Path program =
-                Files.writeString(directory.resolve("ssh"), "#!/bin/sh\n[ \"$1\" != -O ] || exit 0\n" + script + "\n");
+        Path program = Files.writeString(directory.resolve("ssh"), """
+                #!/bin/sh
+                case " $* " in *" -G "*) exec cat '%s' ;; *" -O "*) exit 0 ;; esac
+                %s
+                """.formatted(directory.resolve("config"), script));
         Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwx------"));
         return new SshTransport(address, program.toString());
     }
@@ -86,6 +93,38 @@ class SshTransportTest {
 
         assertEquals(Reason.SSH_REJECTED, e.reason());
         assertTrue(String.valueOf(e.getMessage()).contains("Permission denied"), e.getMessage());
+    }
+
+    /** The keywords are those that the versions 7.4, 8.0 and 8.7 print. */
+    @ParameterizedTest
+    @CsvSource({
+        "permitlocalcommand no, -oPermitLocalCommand=no",
+        "permitlocalcommand no;remotecommand tmux attach, -oRemoteCommand=none -oPermitLocalCommand=no",
+        "sessiontype none;stdinnull no, -oSessionType=default -oStdinNull=no"
+    })
+    void ctlProcess_anyVersionOfSsh_passesOnlyOptionsThatItKnows(String config, String options) throws IOException {
+        Files.writeString(directory.resolve("config"), config.replace(';', '\n'));
+
+        List<String> command =
+                withScript("ssh://e1", "").ctlProcess(List.of(), false).command();
+
+        assertEquals(options, String.join(" ", command.subList(1, command.indexOf("-x"))));
+    }
+
+    @Test
+    void ctlProcess_everyAsciiCharacter_arrivesUnchanged() throws IOException {
+        List<String> words = IntStream.range(1, 128)
+                .mapToObj(code -> Character.toString(code) + "7é" + Character.toString(code))
+                .toList();
+
+        ProcessBuilder builder = withRemoteCtl("printf '%s\\0' \"$@\"").ctlProcess(words, false);
+
+        assertEquals(
+                String.join("\0", words) + "\0",
+                new String(builder.start().getInputStream().readAllBytes(), StandardCharsets.UTF_8));
+        // tcsh and fish would take any other character in single quotes differently from sh.
+        String line = builder.command().get(builder.command().size() - 1);
+        assertEquals("", line.replace("\\0", "").replaceAll("[ -~&&[^!\\\\]]", ""));
     }
 
     @Test

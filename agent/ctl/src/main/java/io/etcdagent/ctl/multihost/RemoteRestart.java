@@ -15,6 +15,7 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.client.SshTransport;
+import io.etcdagent.protocol.client.StdioBridge;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.charset.StandardCharsets;
@@ -35,6 +36,7 @@ final class RemoteRestart implements ClusterRestart.Login {
 
     private static final Duration CHECK_TIMEOUT = Duration.ofMinutes(2);
     private static final int MAX_ERROR_BYTES = 2048;
+    private static final int MAX_OUTPUT_BYTES = 64 * 1024;
 
     /** The exit status of ssh for its own errors (ssh(1)). */
     private static final int SSH_ERROR = 255;
@@ -111,13 +113,18 @@ final class RemoteRestart implements ClusterRestart.Login {
         AgentHost host = agent.host();
         Process process = ssh(host)
                 .ctlProcess(arguments(/* dryRun= */ true), /* withTerminal= */ false)
-                .redirectOutput(Redirect.DISCARD)
                 .start();
         process.getOutputStream().close();
         Notice refusal = Notice.of(task.name() + " refused because of " + host.name() + ". Nothing was stopped.");
         if (!process.waitFor(CHECK_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             process.destroy();
             throw CommandException.refused(refusal.withDetail("The dry run there timed out."));
+        }
+        // The bridge exits with 0 too, which would pass for a restart.
+        if (StdioBridge.hasGreeted(
+                new String(process.getInputStream().readNBytes(MAX_OUTPUT_BYTES), StandardCharsets.UTF_8))) {
+            throw CommandException.refused(refusal.withDetail("sshd forces the command 'etcd-agentctl "
+                    + StdioBridge.COMMAND + "' for this login. Use one that may run others."));
         }
         int status = process.exitValue();
         if (status == ExitCode.OK.code() || status == ExitCode.REFUSED.code()) {
