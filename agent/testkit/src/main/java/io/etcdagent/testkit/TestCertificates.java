@@ -104,6 +104,10 @@ public final class TestCertificates {
         return issue("/CN=" + name, name, subjectAltNames, "serverAuth", ELLIPTIC_CURVE, VALIDITY_DAYS);
     }
 
+    public IssuedCertificate issueClientOnly(String name, List<String> subjectAltNames) {
+        return issue("/CN=" + name, name, subjectAltNames, "clientAuth", ELLIPTIC_CURVE, VALIDITY_DAYS);
+    }
+
     /**
      * Issues a certificate with an arbitrary subject.
      *

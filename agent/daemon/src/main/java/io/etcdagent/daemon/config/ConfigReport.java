@@ -12,9 +12,12 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
-import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
+import io.etcdagent.daemon.etcd.tls.InvalidCertificateException;
+import io.etcdagent.daemon.etcd.tls.Purpose;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
+import io.etcdagent.daemon.etcd.tls.TrustedAuthorities;
+import io.etcdagent.daemon.host.certificates.AgentPem;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
@@ -138,15 +141,35 @@ public record ConfigReport(
         config.tls().map(TlsFiles::ca).ifPresent(ca -> {
             problems.addAll(ConfigWarnings.checkCaCertificates(CertificateFile.read(ca), now));
             serverCertificate
-                    .map(CertificateFile::file)
-                    .filter(certificate -> !CertificateInfo.isSignedBy(certificate, ca))
-                    .ifPresent(certificate -> problems.add(ConfigProblem.blocking(
+                    .flatMap(certificate -> checkChain(certificate.file(), ca, now))
+                    .ifPresent(problems::add);
+        });
+        return problems;
+    }
+
+    /** Returns why the agent would refuse etcd's certificate, unless that is its own dates or names. */
+    private static Optional<ConfigProblem> checkChain(Path certificate, Path ca, Instant now) {
+        try {
+            TrustedAuthorities.read(List.of(ca)).verify(AgentPem.of(certificate).certificates(), Purpose.SERVER, now);
+            return Optional.empty();
+        } catch (TlsFilesException e) {
+            // The code that loads the file reports this.
+            return Optional.empty();
+        } catch (InvalidCertificateException e) {
+            return switch (e.reason()) {
+                case EXPIRED, NOT_YET_VALID, WRONG_NAME -> Optional.empty();
+                case UNKNOWN_AUTHORITY ->
+                    Optional.of(ConfigProblem.blocking(
                             "etcd's certificate " + certificate + " is not signed by a CA in " + ca,
                             "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the CA that signs server"
                                     + " certificates, and ETCD_AGENT_CERT and ETCD_AGENT_KEY to a client certificate"
-                                    + " and its key")));
-        });
-        return problems;
+                                    + " and its key"));
+                case WRONG_USAGE, BROKEN_RULE, CA_OUT_OF_DATE ->
+                    Optional.of(ConfigProblem.blocking(
+                            "etcd's certificate " + certificate + " " + e.getMessage(),
+                            "Reissue it or its CA, because etcdctl refuses it too"));
+            };
+        }
     }
 
     private static List<ConfigProblem> checkListenerCertificates(TlsListener.Settings listener, Instant now) {

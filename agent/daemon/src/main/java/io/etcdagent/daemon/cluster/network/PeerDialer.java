@@ -187,7 +187,7 @@ public final class PeerDialer {
             return Optional.of(Symptom.CERTIFICATE_REJECTED);
         }
         TlsFailure cause = failure.orElse(TlsFailure.CLIENT_REJECTED);
-        if (cause == TlsFailure.SERVER_INVALID && setting("discovery-srv").isPresent()) {
+        if (cause == TlsFailure.SERVER_WRONG_NAME && setting("discovery-srv").isPresent()) {
             // etcd then verifies the domain instead of the host.
             return Optional.empty();
         }

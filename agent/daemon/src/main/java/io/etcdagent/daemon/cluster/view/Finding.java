@@ -180,7 +180,10 @@ public record Finding(
         return switch (symptom) {
             case CERTIFICATE_UNUSABLE,
                     CERTIFICATE_EXPIRED,
+                    CERTIFICATE_NOT_YET_VALID,
                     CERTIFICATE_NAMES,
+                    CERTIFICATE_USAGE,
+                    CERTIFICATE_INVALID,
                     CA_NOT_RELOADED,
                     NOT_TLS,
                     NOT_A_PEER_PORT -> peers;

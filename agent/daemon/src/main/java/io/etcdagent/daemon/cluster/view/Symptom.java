@@ -50,7 +50,15 @@ public enum Symptom implements WireEnum {
     CERTIFICATE_EXPIRED(
             Category.CONNECTION,
             DiagnosisId.CERTIFICATE_EXPIRED,
-            "The certificate of {peers} on port {value} has expired or is not yet valid"),
+            "The certificate of {peers} on port {value} has expired"),
+    CERTIFICATE_NOT_YET_VALID(
+            Category.CONNECTION,
+            DiagnosisId.CERTIFICATE_EXPIRED,
+            "The certificate of {peers} on port {value} is not yet valid"),
+    CA_OUT_OF_DATE(
+            Category.CONNECTION,
+            DiagnosisId.CERTIFICATE_EXPIRED,
+            "The certificate of {peers} on port {value} is from a CA that has expired or is not yet valid"),
     CERTIFICATE_AUTHORITY(
             Category.CONNECTION,
             DiagnosisId.CERTIFICATE_AUTHORITY,
@@ -59,6 +67,14 @@ public enum Symptom implements WireEnum {
             Category.CONNECTION,
             DiagnosisId.CERTIFICATE_NAMES,
             "The certificate of {peers} on port {value} does not cover its address"),
+    CERTIFICATE_USAGE(
+            Category.CONNECTION,
+            DiagnosisId.TLS_REJECTED,
+            "The certificate of {peers} on port {value}, or its CA, lacks the extended key usage serverAuth"),
+    CERTIFICATE_INVALID(
+            Category.CONNECTION,
+            DiagnosisId.TLS_REJECTED,
+            "The certificate of {peers} on port {value} is malformed, weakly signed, or not allowed by its CA"),
     CERTIFICATE_REJECTED(
             Category.CONNECTION,
             DiagnosisId.TLS_REJECTED,
@@ -181,7 +197,11 @@ public enum Symptom implements WireEnum {
             case SERVER_UNUSABLE -> CERTIFICATE_UNUSABLE;
             case SERVER_EXPIRED -> CERTIFICATE_EXPIRED;
             case SERVER_UNTRUSTED -> CERTIFICATE_AUTHORITY;
-            case SERVER_INVALID -> CERTIFICATE_NAMES;
+            case SERVER_NOT_YET_VALID -> CERTIFICATE_NOT_YET_VALID;
+            case SERVER_CA_OUT_OF_DATE -> CA_OUT_OF_DATE;
+            case SERVER_WRONG_NAME -> CERTIFICATE_NAMES;
+            case SERVER_WRONG_USAGE -> CERTIFICATE_USAGE;
+            case SERVER_INVALID -> CERTIFICATE_INVALID;
             case CLIENT_REJECTED -> CERTIFICATE_REJECTED;
             case STALE_CA -> CA_NOT_RELOADED;
             case NOT_TLS -> NOT_TLS;
@@ -219,8 +239,15 @@ public enum Symptom implements WireEnum {
     /** Returns whether it makes no difference on which member's host it was found. */
     boolean isIndependentOfObserver() {
         return switch (this) {
-            case CERTIFICATE_UNUSABLE, CERTIFICATE_EXPIRED, CERTIFICATE_NAMES, NOT_TLS, NOT_A_PEER_PORT, ELECTIONS ->
-                true;
+            case CERTIFICATE_UNUSABLE,
+                    CERTIFICATE_EXPIRED,
+                    CERTIFICATE_NOT_YET_VALID,
+                    CERTIFICATE_NAMES,
+                    CERTIFICATE_USAGE,
+                    CERTIFICATE_INVALID,
+                    NOT_TLS,
+                    NOT_A_PEER_PORT,
+                    ELECTIONS -> true;
             default -> false;
         };
     }

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.etcd.grpc;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
 import io.etcdagent.daemon.etcd.grpc.Credentials.RequiredPermission;
+import io.etcdagent.daemon.etcd.tls.InvalidCertificateException;
 import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.protocol.Durations;
 import io.grpc.Status;
@@ -11,10 +12,7 @@ import io.netty.handler.ssl.NotSslRecordException;
 import java.net.NoRouteToHostException;
 import java.net.URI;
 import java.net.UnknownHostException;
-import java.security.cert.CertPathBuilderException;
-import java.security.cert.CertPathValidatorException;
-import java.security.cert.CertificateExpiredException;
-import java.security.cert.CertificateNotYetValidException;
+import java.security.cert.CertificateParsingException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -24,6 +22,7 @@ import java.util.Objects;
 import java.util.Optional;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
+import javax.net.ssl.SSLException;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -182,14 +181,11 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
 
     private static Optional<String> describeCause(Throwable cause) {
         String message = String.valueOf(cause.getMessage());
-        if (cause instanceof CertificateExpiredException) {
-            return Optional.of("server certificate has expired: " + message);
+        if (cause instanceof InvalidCertificateException) {
+            return Optional.of("server certificate " + message);
         }
-        if (cause instanceof CertificateNotYetValidException) {
-            return Optional.of("server certificate is not yet valid: " + message);
-        }
-        if (cause instanceof CertPathBuilderException || cause instanceof CertPathValidatorException) {
-            return Optional.of("server certificate is not signed by a CA in the CA file");
+        if (cause instanceof SSLException && cause.getCause() instanceof CertificateParsingException malformed) {
+            return Optional.of("server certificate cannot be parsed: " + malformed.getMessage());
         }
         if (cause instanceof NotSslRecordException) {
             return Optional.of("server does not use TLS; try an http:// URL");
@@ -214,9 +210,6 @@ record GrpcErrorMapper(URI endpoint, Credentials credentials) {
         if (alert >= 0) {
             return Optional.of("server rejected the client certificate or TLS version: alert "
                     + lowerCaseMessage.substring(alert + TLS_ALERT.length()));
-        }
-        if (lowerCaseMessage.contains("no subject alternative") || lowerCaseMessage.contains("no name matching")) {
-            return Optional.of("server certificate does not match the host name: " + message);
         }
         if (lowerCaseMessage.contains("connection refused")) {
             return Optional.of("connection refused");

@@ -265,7 +265,6 @@ public class EtcdHttp {
         SSLSocket socket = (SSLSocket)
                 ((JdkSslContext) context).context().getSocketFactory().createSocket(plainSocket, host, port, true);
         SSLParameters parameters = socket.getSSLParameters();
-        parameters.setEndpointIdentificationAlgorithm("HTTPS");
         parameters.setCipherSuites(context.cipherSuites().toArray(String[]::new));
         socket.setSSLParameters(parameters);
         return socket;

@@ -11,10 +11,13 @@ import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslProvider;
 import io.netty.handler.ssl.SupportedCipherSuiteFilter;
 import java.security.cert.CertificateException;
-import java.security.cert.X509Certificate;
+import java.time.Clock;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
+import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLException;
+import javax.net.ssl.X509KeyManager;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -23,6 +26,9 @@ import org.slf4j.LoggerFactory;
 public final class ClientTls {
 
     private static final Logger log = LoggerFactory.getLogger(ClientTls.class);
+
+    /** A handshake is always real, so it takes the host's clock, as the JDK's own trust manager does. */
+    private static final Clock CLOCK = Clock.systemUTC();
 
     private final TlsFiles files;
     private final LongSupplier nanoClock;
@@ -69,11 +75,8 @@ public final class ClientTls {
             return false;
         }
         try {
-            X509Certificate[] chain =
-                    AgentPem.of(files.cert().get()).certificates().toArray(X509Certificate[]::new);
-            AgentPem.of(files.ca())
-                    .trustManager()
-                    .checkClientTrusted(chain, chain[0].getPublicKey().getAlgorithm());
+            TrustedAuthorities.read(List.of(files.ca()))
+                    .verify(AgentPem.of(files.cert().get()).certificates(), Purpose.CLIENT, CLOCK.instant());
             return true;
         } catch (TlsFilesException | CertificateException e) {
             log.debug("{} is not trusted by {}: {}", files.cert().get(), files.ca(), e.getMessage());
@@ -99,10 +102,11 @@ public final class ClientTls {
                 .ciphers(Http2SecurityUtil.CIPHERS, SupportedCipherSuiteFilter.INSTANCE)
                 // A resumed session skips the certificates, and would hide that they have been replaced.
                 .sessionTimeout(1)
-                .trustManager(AgentPem.of(files.ca()).trustManager());
+                .trustManager(new EtcdTrustManager(TrustedAuthorities.read(List.of(files.ca())), CLOCK));
         if (files.cert().isPresent() && files.key().isPresent()) {
-            builder.keyManager(KeyManagers.read(
-                    AgentPem.of(files.cert().get()), AgentPem.of(files.key().get())));
+            KeyManagerFactory keys = KeyManagers.read(
+                    AgentPem.of(files.cert().get()), AgentPem.of(files.key().get()));
+            builder.keyManager(new EtcdKeyManager((X509KeyManager) keys.getKeyManagers()[0]));
         }
         try {
             return builder.build();

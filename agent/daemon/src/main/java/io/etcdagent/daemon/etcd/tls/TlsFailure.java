@@ -1,11 +1,7 @@
 package io.etcdagent.daemon.etcd.tls;
 
 import io.netty.handler.ssl.NotSslRecordException;
-import java.security.cert.CertPathBuilderException;
-import java.security.cert.CertPathValidatorException;
 import java.security.cert.CertificateException;
-import java.security.cert.CertificateExpiredException;
-import java.security.cert.CertificateNotYetValidException;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -17,11 +13,17 @@ import javax.net.ssl.SSLException;
  * port.
  */
 public enum TlsFailure {
-    /** The server certificate has expired or is not yet valid. */
     SERVER_EXPIRED,
+    SERVER_NOT_YET_VALID,
+    /** A CA above the server certificate has expired or is not yet valid. */
+    SERVER_CA_OUT_OF_DATE,
     /** The server certificate does not chain to the agent's CA file. */
     SERVER_UNTRUSTED,
-    /** The server certificate is invalid for another reason, such as a host name mismatch. */
+    /** The server certificate is valid, but not for the host of the URL. */
+    SERVER_WRONG_NAME,
+    /** The extended key usage of the server certificate, or of a CA above it, lacks serverAuth. */
+    SERVER_WRONG_USAGE,
+    /** The server certificate is malformed or breaks another rule, such as a constraint of its CA. */
     SERVER_INVALID,
     /**
      * The server cannot load its certificate or key. etcd reads both for each handshake, and Go's TLS library answers a
@@ -45,12 +47,10 @@ public enum TlsFailure {
         List<Throwable> causes = Stream.iterate(error, Objects::nonNull, Throwable::getCause)
                 .limit(MAX_CAUSES)
                 .toList();
-        if (contains(causes, CertificateExpiredException.class)
-                || contains(causes, CertificateNotYetValidException.class)) {
-            return Optional.of(SERVER_EXPIRED);
-        }
-        if (contains(causes, CertPathBuilderException.class) || contains(causes, CertPathValidatorException.class)) {
-            return Optional.of(SERVER_UNTRUSTED);
+        for (Throwable cause : causes) {
+            if (cause instanceof InvalidCertificateException invalid) {
+                return Optional.of(of(invalid.reason()));
+            }
         }
         // The JDK's sockets have no exception type for this.
         if (contains(causes, NotSslRecordException.class) || hasMessage(causes, "unrecognized SSL message")) {
@@ -65,6 +65,18 @@ public enum TlsFailure {
             return Optional.of(SERVER_UNUSABLE);
         }
         return hasMessage(causes, "Received fatal alert") ? Optional.of(CLIENT_REJECTED) : Optional.empty();
+    }
+
+    private static TlsFailure of(InvalidCertificateException.Reason reason) {
+        return switch (reason) {
+            case EXPIRED -> SERVER_EXPIRED;
+            case NOT_YET_VALID -> SERVER_NOT_YET_VALID;
+            case CA_OUT_OF_DATE -> SERVER_CA_OUT_OF_DATE;
+            case UNKNOWN_AUTHORITY -> SERVER_UNTRUSTED;
+            case WRONG_NAME -> SERVER_WRONG_NAME;
+            case WRONG_USAGE -> SERVER_WRONG_USAGE;
+            case BROKEN_RULE -> SERVER_INVALID;
+        };
     }
 
     private static boolean contains(List<Throwable> causes, Class<? extends Throwable> type) {

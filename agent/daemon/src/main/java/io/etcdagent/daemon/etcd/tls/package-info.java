@@ -1,5 +1,5 @@
 /**
- * The certificates with which the agent connects to etcd, and the reasons for which a handshake fails. The TLS listener
+ * The certificates with which the agent connects to etcd, their verification, and the reasons for which a handshake fails. The TLS listener
  * of the agent itself is in {@code api.http}.
  */
 @NullMarked

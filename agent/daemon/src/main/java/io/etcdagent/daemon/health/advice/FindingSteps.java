@@ -116,12 +116,19 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
             case LARGE_PACKETS_LOST -> List.of(pingPeers("Correct the MTU on that path. To test it", "-c 3 -s 4000"));
             case CERTIFICATE_UNUSABLE ->
                 List.of(fixFiles("Install a certificate and its key that etcd's user can read"));
-            case CERTIFICATE_EXPIRED ->
+            case CERTIFICATE_EXPIRED, CERTIFICATE_NOT_YET_VALID ->
                 List.of(
                         supervisor == Supervisor.KUBELET
                                 ? there(KubeadmPlanner.RENEW_CERTIFICATES)
                                 : fixFiles("Check the clocks, then renew the certificate"));
             case CERTIFICATE_NAMES -> List.of(fixFiles("Install a certificate that was issued for " + dialedHosts()));
+            case CERTIFICATE_USAGE -> List.of(fixFiles("Install a certificate that allows serverAuth and clientAuth"));
+            case CERTIFICATE_INVALID ->
+                List.of(there("Install another certificate. To see which rule it breaks", ControlAgent.CHECK_CONFIG));
+            case CA_OUT_OF_DATE ->
+                List.of(
+                        there("Check the clocks, then renew the CA. To see which one", ControlAgent.CHECK_CONFIG),
+                        Step.manual(Thresholds.CA_ROTATION_GUIDE).optional());
             case CERTIFICATE_AUTHORITY ->
                 List.of(
                         there(

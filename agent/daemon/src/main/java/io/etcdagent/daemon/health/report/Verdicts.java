@@ -106,7 +106,9 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
     private static Verdict verdictWithoutResponse(ClusterView view) {
         boolean serverFault = view.observations().stream()
                 .flatMap(member -> member.tlsFailure().stream())
-                .anyMatch(failure -> failure == TlsFailure.SERVER_EXPIRED || failure == TlsFailure.STALE_CA);
+                .anyMatch(failure -> failure == TlsFailure.SERVER_EXPIRED
+                        || failure == TlsFailure.SERVER_NOT_YET_VALID
+                        || failure == TlsFailure.STALE_CA);
         return view.quorum() == Quorum.UNKNOWN && !serverFault && !ProbeConcerns.lacksQuorum(view)
                 ? Verdict.UNKNOWN
                 : Verdict.UNAVAILABLE;

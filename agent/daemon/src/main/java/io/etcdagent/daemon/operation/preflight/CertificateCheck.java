@@ -5,6 +5,9 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
+import io.etcdagent.daemon.etcd.tls.InvalidCertificateException;
+import io.etcdagent.daemon.etcd.tls.Purpose;
+import io.etcdagent.daemon.etcd.tls.TrustedAuthorities;
 import io.etcdagent.daemon.host.certificates.AgentPem;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
@@ -12,21 +15,12 @@ import io.etcdagent.protocol.tls.KeyManagers;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.net.URI;
 import java.nio.file.Path;
-import java.security.GeneralSecurityException;
-import java.security.cert.CertPathBuilder;
-import java.security.cert.CertStore;
-import java.security.cert.CollectionCertStoreParameters;
-import java.security.cert.PKIXBuilderParameters;
-import java.security.cert.TrustAnchor;
-import java.security.cert.X509CertSelector;
 import java.security.cert.X509Certificate;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Date;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -88,39 +82,28 @@ final class CertificateCheck {
             List<Path> authorities = Stream.concat(file(settings, "trusted-ca-file").stream(), usableAgentCa.stream())
                     .distinct()
                     .toList();
-            checkPair(settings, "", authorities, now, findings);
+            checkPair(settings, "", authorities, List.of(Purpose.SERVER), now, findings);
         }
         List<Path> peerAuthorities =
                 file(settings, "peer-trusted-ca-file").stream().toList();
         if (usesTls(settings, "listen-peer-urls")) {
-            Optional<CertificateFile> server = checkPair(settings, "peer-", peerAuthorities, now, findings);
-            Optional<CertificateFile> client = settings.isSet("peer-client-cert-file")
-                    ? checkPair(settings, "peer-client-", peerAuthorities, now, findings)
-                    : server;
-            server.ifPresent(certificate -> checkPeerServer(settings, certificate, findings));
-            if (client.isPresent()
-                    && !peerAuthorities.isEmpty()
-                    && !client.get().first().orElseThrow().clientAuthentication()) {
-                findings.add(invalidCertificate(
-                        "The peer certificate " + client.get().file()
-                                + " lacks the extended key usage clientAuth, so the other members would reject it.",
-                        RENEW_REMEDY,
-                        client.get().file()));
+            // Without a CA file, the members do not ask each other for a client certificate.
+            List<Purpose> asClient = peerAuthorities.isEmpty() ? List.of() : List.of(Purpose.CLIENT);
+            List<Purpose> purposes = new ArrayList<>(List.of(Purpose.SERVER));
+            if (settings.isSet("peer-client-cert-file")) {
+                checkPair(settings, "peer-client-", peerAuthorities, asClient, now, findings);
+            } else {
+                purposes.addAll(asClient);
             }
+            checkPair(settings, "peer-", peerAuthorities, purposes, now, findings)
+                    .ifPresent(certificate -> checkPeerNames(settings, certificate, findings));
         }
         return findings;
     }
 
-    private static void checkPeerServer(
+    private static void checkPeerNames(
             EtcdSettings settings, CertificateFile certificate, List<PreflightFinding> findings) {
         CertificateInfo info = certificate.first().orElseThrow();
-        if (!info.serverAuthentication()) {
-            findings.add(invalidCertificate(
-                    "The peer certificate " + certificate.file()
-                            + " lacks the extended key usage serverAuth, so the other members would reject it.",
-                    RENEW_REMEDY,
-                    certificate.file()));
-        }
         // With DNS discovery, the members verify the domain instead of the peer URL's host.
         if (settings.isSet("discovery-srv") || !settings.isSet("initial-advertise-peer-urls")) {
             return;
@@ -142,6 +125,7 @@ final class CertificateCheck {
             EtcdSettings settings,
             String prefix,
             List<Path> authorities,
+            List<Purpose> purposes,
             Instant now,
             List<PreflightFinding> findings) {
         Optional<Path> path = file(settings, prefix + "cert-file");
@@ -152,27 +136,9 @@ final class CertificateCheck {
         }
         try {
             KeyManagers.read(AgentPem.of(path.get()), AgentPem.of(key.get()));
-            List<X509Certificate> chain = AgentPem.of(path.get()).certificates();
-            CertificateFile certificate = CertificateFile.read(path.get());
-            Optional<CertificateInfo> info = certificate.first();
-            boolean trusted = authorities.isEmpty() || isTrusted(chain, authorities, now);
-            if (info.isPresent() && !isValid(info.get(), now)) {
-                findings.add(invalidCertificate(
-                        "The certificate " + path.get() + " is only valid from "
-                                + info.get().notBefore() + " to "
-                                + info.get().notAfter() + ".",
-                        RENEW_REMEDY,
-                        path.get()));
-            } else if (!trusted) {
-                findings.add(invalidCertificate(
-                        "The certificate " + path.get() + " does not chain to a valid CA in " + authorities.get(0)
-                                + ".",
-                        "If " + authorities.get(0)
-                                + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA",
-                        path.get(),
-                        authorities.get(0)));
-            }
-            return info.map(ignored -> certificate);
+            checkChain(path.get(), authorities, purposes, now).ifPresent(findings::add);
+            return Optional.of(CertificateFile.read(path.get()))
+                    .filter(file -> file.first().isPresent());
         } catch (TlsFilesException e) {
             findings.add(new PreflightFinding(
                             Kind.SETTINGS_REJECTED,
@@ -183,30 +149,35 @@ final class CertificateCheck {
         }
     }
 
-    private static boolean isTrusted(List<X509Certificate> chain, List<Path> authorities, Instant now)
-            throws TlsFilesException {
-        List<X509Certificate> roots = new ArrayList<>();
-        for (Path file : authorities) {
-            roots.addAll(AgentPem.of(file).certificates());
-        }
-        // Unlike the JDK, Go also checks the validity period of the root.
-        roots.removeIf(root -> now.isBefore(root.getNotBefore().toInstant())
-                || now.isAfter(root.getNotAfter().toInstant()));
-        if (roots.contains(chain.get(0))) {
-            return true;
-        }
+    private static Optional<PreflightFinding> checkChain(
+            Path file, List<Path> authorities, List<Purpose> purposes, Instant now) throws TlsFilesException {
+        List<X509Certificate> chain = AgentPem.of(file).certificates();
+        // Without a CA file, only the certificate itself can be judged.
+        TrustedAuthorities trusted =
+                authorities.isEmpty() ? new TrustedAuthorities(chain) : TrustedAuthorities.read(authorities);
         try {
-            X509CertSelector target = new X509CertSelector();
-            target.setCertificate(chain.get(0));
-            PKIXBuilderParameters parameters = new PKIXBuilderParameters(
-                    roots.stream().map(root -> new TrustAnchor(root, null)).collect(Collectors.toSet()), target);
-            parameters.setRevocationEnabled(false);
-            parameters.setDate(Date.from(now));
-            parameters.addCertStore(CertStore.getInstance("Collection", new CollectionCertStoreParameters(chain)));
-            CertPathBuilder.getInstance("PKIX").build(parameters);
-            return true;
-        } catch (GeneralSecurityException e) {
-            return false;
+            for (Purpose purpose : purposes) {
+                trusted.verify(chain, purpose, now);
+            }
+            return Optional.empty();
+        } catch (InvalidCertificateException e) {
+            String message = "The certificate " + file + " " + e.getMessage() + ".";
+            return Optional.of(
+                    switch (e.reason()) {
+                        case EXPIRED, NOT_YET_VALID, WRONG_NAME, WRONG_USAGE, BROKEN_RULE ->
+                            invalidCertificate(message, RENEW_REMEDY, file);
+                        case CA_OUT_OF_DATE ->
+                            invalidCertificate(
+                                    message, "Check the clock, then renew that CA", file, authorities.get(0));
+                        case UNKNOWN_AUTHORITY ->
+                            invalidCertificate(
+                                    "The certificate " + file + " does not chain to a valid CA in " + authorities.get(0)
+                                            + ".",
+                                    "If " + authorities.get(0)
+                                            + " differs from the CA file of the other members, copy theirs. Otherwise, restore a certificate from that CA",
+                                    file,
+                                    authorities.get(0));
+                    });
         }
     }
 

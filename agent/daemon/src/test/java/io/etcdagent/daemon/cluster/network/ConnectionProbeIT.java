@@ -84,6 +84,12 @@ class ConnectionProbeIT {
             assertEquals(
                     Verdict.DEGRADED, TestObserver.report(expired).cluster().verdict());
 
+            install(oldCa.issueNotYetValid("early", names(peer)), peer);
+            await(observer, probe, view -> hasFailures(view, Symptom.CERTIFICATE_NOT_YET_VALID, 1));
+
+            install(oldCa.issueClientOnly("client-only", names(peer)), peer);
+            await(observer, probe, view -> hasFailures(view, Symptom.CERTIFICATE_USAGE, 1));
+
             TestCertificates newCa = TestCertificates.create(directory.resolve("new-ca"));
             install(newCa.issue("second", names(peer)), peer);
             await(observer, probe, view -> hasFailures(view, Symptom.CERTIFICATE_AUTHORITY, 1));

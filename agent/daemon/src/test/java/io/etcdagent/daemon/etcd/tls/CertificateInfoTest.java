@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.tls;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.testkit.Commands;
@@ -32,6 +33,15 @@ class CertificateInfoTest {
         assertEquals(Set.of("10.0.0.1", "etcd.example", "fd00:0:0:0:0:0:0:1"), Set.copyOf(info.hosts()));
         assertTrue(info.clientAuthentication());
         assertTrue(info.matchesHost("[fd00::1]"));
+    }
+
+    @Test
+    void matchesHost_addressListedAsDnsName_isFalse() throws Exception {
+        Path file = TestCertificates.create(directory)
+                .issue("node1", List.of("DNS:10.0.0.1"))
+                .certificate();
+
+        assertFalse(CertificateInfo.read(file).get(0).matchesHost("10.0.0.1"));
     }
 
     @ParameterizedTest
@@ -69,6 +79,10 @@ class CertificateInfoTest {
         "star.example, false",
         "x.y.star.example, false",
         "example, false",
+        "a.example., true",
+        "x_1.star.example, true",
+        ".star.example, false",
+        "[::ffff:10.0.0.1], true",
     })
     void matchesHost_followsRfc6125(String host, boolean matches) {
         CertificateInfo info = new CertificateInfo(
