@@ -12,7 +12,6 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
-import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckState;
@@ -43,7 +42,7 @@ final class Differences {
     private static final String QUOTA = "quota-backend-bytes";
 
     /** The timeout settings to compare, with etcd's defaults in milliseconds. */
-    private static final Map<String, String> TIMEOUTS = Map.of("heartbeat-interval", "100", "election-timeout", "1000");
+    private static final Map<String, Long> TIMEOUTS = Map.of("heartbeat-interval", 100L, "election-timeout", 1000L);
 
     /** How each setting is named in a message, in the order of the message. */
     private static final List<Map.Entry<String, String>> NAMES = List.of(
@@ -83,8 +82,10 @@ final class Differences {
         member.filter(local -> local.settings().isCertain()).ifPresent(local -> {
             EtcdSettings settings = local.settings();
             TIMEOUTS.forEach((name, fallback) ->
-                    values.put(name, settings.get(name).map(SourcedValue::value).orElse(fallback)));
-            values.put(QUOTA, format(local.quota()));
+                    values.put(name, Long.toString(settings.number(name).orElse(fallback))));
+            if (local.quota().isKnown()) {
+                values.put(QUOTA, format(local.quota()));
+            }
             values.put(CLIENT_AUTH, onOrOff(settings.isEnabled(CLIENT_AUTH) || settings.isSet("trusted-ca-file")));
         });
         values.values().removeIf(value -> !FieldRules.isId(value));

@@ -80,10 +80,6 @@ public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, 
             "peer-trusted-ca-file",
             "peer-crl-file");
 
-    /** Maps config file keys to flag names for the settings whose names differ. */
-    private static final Map<String, String> CONFIG_FILE_FLAGS =
-            Map.of("peer-allowed-cn", "peer-cert-allowed-cn", "peer-allowed-hostname", "peer-cert-allowed-hostname");
-
     /** Checks whether the agent can run the unit's etcd with the unit's peer settings. Changes nothing. */
     public JoinSupport check() {
         try {
@@ -248,8 +244,6 @@ public record StagingEtcd(NextStartReader reader, Optional<LocalMember> member, 
         COPIED_SETTINGS.stream()
                 .filter(unit::isSet)
                 .forEach(name -> settings.put(name, unit.get(name).orElseThrow().value()));
-        CONFIG_FILE_FLAGS.forEach(
-                (key, flag) -> unit.get(key).ifPresent(setting -> settings.put(flag, setting.value())));
         COPIED_BOOLEAN_SETTINGS.stream().filter(unit::isEnabled).forEach(name -> settings.put(name, "true"));
         PEER_FILES.forEach(name -> unit.path(name)
                 .ifPresent(file -> settings.put(name, file.value().toString())));

@@ -156,10 +156,8 @@ public final class PeerDialer {
      * upstream alert etcdMemberCommunicationSlow.
      */
     private long maxRoundTripMillis() {
-        long heartbeat = setting("heartbeat-interval")
-                .map(SourcedValue::value)
-                .filter(millis -> millis.matches("\\d{1,6}"))
-                .map(Long::parseLong)
+        long heartbeat = settings.get()
+                .map(member -> member.settings().number("heartbeat-interval").orElse(0))
                 .orElse(0L);
         return Math.max(heartbeat, DEFAULT_HEARTBEAT_MILLIS) * 3 / 2;
     }

@@ -2,30 +2,16 @@ package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
-import java.math.BigDecimal;
+import java.io.InputStream;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
-import org.snakeyaml.engine.v2.api.DumpSettings;
-import org.snakeyaml.engine.v2.api.LoadSettings;
-import org.snakeyaml.engine.v2.api.lowlevel.Compose;
-import org.snakeyaml.engine.v2.api.lowlevel.Present;
-import org.snakeyaml.engine.v2.api.lowlevel.Serialize;
-import org.snakeyaml.engine.v2.common.FlowStyle;
-import org.snakeyaml.engine.v2.nodes.MappingNode;
-import org.snakeyaml.engine.v2.nodes.Node;
-import org.snakeyaml.engine.v2.nodes.NodeTuple;
-import org.snakeyaml.engine.v2.nodes.ScalarNode;
-import org.snakeyaml.engine.v2.nodes.Tag;
 
 /**
  * etcd's YAML config file. Its keys are flag names, except for the TLS settings, which are in two separate sections.
@@ -39,41 +25,80 @@ import org.snakeyaml.engine.v2.nodes.Tag;
 public record ConfigFile(
         Path path, String text, Map<String, String> settings, List<String> topLevelKeys, List<String> misplacedKeys) {
 
+    private static final int MAX_BYTES = 1 << 20;
+
     /** Maps each TLS section to the prefix that turns its keys into flag names. */
     private static final Map<String, String> TLS_SECTIONS =
             Map.of("client-transport-security", "", "peer-transport-security", "peer-");
 
-    /** The flags that etcd reads only from the TLS sections (embed/config.go). */
+    /** The TLS flags, which etcd does not read from the top level of the file (embed/config.go). */
     private static final Pattern TLS_FLAG = Pattern.compile(
-            "(?:peer-|client-)?(?:cert-file|key-file|trusted-ca-file|client-cert-auth|auto-tls|crl-file)");
+            "(?:peer-)?(?:client-)?(?:(?:cert|key|trusted-ca|crl)-file|cert-auth|auto-tls|cert-allowed-(?:cn|hostname))");
 
     /** The keys of the TLS sections (securityConfig in embed/config.go). */
     private static final Pattern TLS_KEY = Pattern.compile(
             "(?:client-)?(?:cert|key)-file|trusted-ca-file|client-cert-auth|auto-tls|allowed-(?:cn|hostname)|skip-client-san-verification");
 
     /**
+     * The settings that say which member this is, and must be strings. The preflight replaces them before it asks etcd
+     * about the file, as it does log-outputs, so etcd would not get to see a wrong type.
+     */
+    private static final Pattern STRING_SETTING = Pattern.compile(
+            "name|(?:data|wal)-dir|initial-cluster|(?:listen-(?:peer|client)|advertise-client|initial-advertise-peer)-urls");
+
+    /**
      * Reads and parses the file.
      *
-     * @throws IOException if the file is unreadable or not valid YAML
+     * @throws IOException if the file is unreadable, or etcd could not parse it either
      */
     static ConfigFile read(Path file) throws IOException {
-        ConfigFile config = new ConfigFile(
-                file, SafeFiles.readString(file), new LinkedHashMap<>(), new ArrayList<>(), new ArrayList<>());
-        // etcd matches keys case-insensitively and applies them in sorted order.
-        Map<String, Object> sorted = new TreeMap<>();
-        Yaml.load(config.text, file.toString()).forEach((key, value) -> sorted.put(String.valueOf(key), value));
-        sorted.forEach((key, value) -> config.addEntry(key.toLowerCase(Locale.ROOT), value));
+        ConfigFile config =
+                new ConfigFile(file, readText(file), new LinkedHashMap<>(), new ArrayList<>(), new ArrayList<>());
+        if (!(Yaml.load(config.text, file.toString()) instanceof Map<?, ?> entries)) {
+            throw new IOException("etcd requires lines of the form KEY: VALUE");
+        }
+        // etcd applies the keys in sorted order, which decides between those that differ only in case.
+        for (Map.Entry<?, ?> entry : entries.entrySet()) {
+            String key = foldCase(entry.getKey());
+            checkType(key, entry.getValue());
+            config.addEntry(key, entry.getValue());
+        }
         return config;
+    }
+
+    private static String readText(Path file) throws IOException {
+        try (InputStream input = SafeFiles.newInputStream(file)) {
+            byte[] content = input.readNBytes(MAX_BYTES + 1);
+            if (content.length > MAX_BYTES) {
+                throw new IOException("it is larger than " + (MAX_BYTES >> 20) + " MiB");
+            }
+            return Yaml.decode(content);
+        }
+    }
+
+    /** Go's JSON decoder matches keys in any case, and takes the long s for an s. */
+    private static String foldCase(Object key) {
+        return key.toString().toLowerCase(Locale.ROOT).replace('ſ', 's');
+    }
+
+    private static void checkType(String key, Object value) throws IOException {
+        if (STRING_SETTING.matcher(key).matches() && !(value instanceof String)) {
+            throw new IOException("etcd requires a string for " + key + ", so write its value in quotes");
+        }
+        if (key.equals("log-outputs") && !(value instanceof List)) {
+            throw new IOException("etcd requires a list for log-outputs, such as [stderr]");
+        }
     }
 
     private void addEntry(String key, Object value) {
         String prefix = TLS_SECTIONS.get(key);
         if (prefix != null && value instanceof Map<?, ?> section) {
-            section.forEach((name, sectionValue) -> {
-                if (TLS_KEY.matcher(String.valueOf(name)).matches()) {
-                    put(prefix + name, sectionValue);
+            section.forEach((written, sectionValue) -> {
+                String name = foldCase(written);
+                if (TLS_KEY.matcher(name).matches()) {
+                    put(toFlag(prefix, name), sectionValue);
                 } else {
-                    misplacedKeys.add(key + "." + name);
+                    misplacedKeys.add(key + "." + written);
                 }
             });
         } else if (TLS_FLAG.matcher(key).matches()) {
@@ -83,47 +108,33 @@ public record ConfigFile(
         }
     }
 
+    private static String toFlag(String prefix, String key) {
+        return key.startsWith("allowed-") ? (prefix.isEmpty() ? "client-" : prefix) + "cert-" + key : prefix + key;
+    }
+
     private boolean put(String name, Object value) {
-        if (value instanceof Double number && Double.isFinite(number)) {
-            // Templating tools may render large integers as floats. etcd's conversion to JSON turns them back into
-            // integers.
-            settings.put(name, BigDecimal.valueOf(number).stripTrailingZeros().toPlainString());
-        } else if (value instanceof String || value instanceof Boolean || value instanceof Number) {
-            settings.put(name, value.toString());
-        } else if (value instanceof List<?> list) {
+        if (value instanceof List<?> list) {
             settings.put(name, list.stream().map(String::valueOf).collect(Collectors.joining(",")));
+        } else if (!(value instanceof Map)) {
+            settings.put(name, value.toString());
         }
         return settings.containsKey(name);
     }
 
     /**
-     * Returns the content with some top-level keys replaced. Other values keep their original form and quoting, because
-     * etcd reads YAML 1.1, in which {@code yes} and {@code "yes"} differ.
+     * Returns the content with some top-level keys replaced, including merged ones. Other values keep their original
+     * form and quoting, because {@code yes} and {@code "yes"} differ.
      *
      * @param removedKeys the lowercase keys to remove, matched case-insensitively
      * @param addedYaml a YAML mapping with the entries to add
      */
     public String rewrite(Set<String> removedKeys, String addedYaml) {
-        List<NodeTuple> entries = Stream.concat(
-                        entries(text).stream()
-                                .filter(entry -> !(entry.getKeyNode() instanceof ScalarNode key
-                                        && removedKeys.contains(key.getValue().toLowerCase(Locale.ROOT)))),
-                        entries(addedYaml).stream())
-                .toList();
-        DumpSettings dumpSettings = DumpSettings.builder().setSplitLines(false).build();
-        Node root = new MappingNode(Tag.MAP, entries, FlowStyle.BLOCK);
-        return new Present(dumpSettings)
-                .emitToString(new Serialize(dumpSettings).serializeOne(root).iterator());
+        return Yaml.rewrite(text, key -> removedKeys.contains(foldCase(key)), addedYaml);
     }
 
     /** Returns the content without comments and bootstrap settings, which have no effect on a member with data. */
     public String effectiveText() {
         return rewrite(
                 topLevelKeys.stream().filter(EtcdSettings::isBootstrapSetting).collect(Collectors.toSet()), "");
-    }
-
-    private static List<NodeTuple> entries(String yaml) {
-        Optional<Node> root = new Compose(LoadSettings.builder().build()).composeString(yaml);
-        return root.isPresent() && root.get() instanceof MappingNode mapping ? mapping.getValue() : List.of();
     }
 }

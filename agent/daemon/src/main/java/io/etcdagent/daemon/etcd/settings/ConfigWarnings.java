@@ -124,8 +124,9 @@ public final class ConfigWarnings {
                     "Set ETCD_AGENT_CACERT in /etc/default/etcd-agent to the CA file"));
         }
         SourcedValue<List<URI>> advertisedUrls = settings.urls("advertise-client-urls");
-        boolean localOnly =
-                !advertisedUrls.value().isEmpty() && EtcdSettings.isLoopbackOrWildcard(advertisedUrls.value());
+        boolean localOnly = advertisedUrls.certain()
+                && !advertisedUrls.value().isEmpty()
+                && EtcdSettings.isLoopbackOrWildcard(advertisedUrls.value());
         boolean hasRemotePeers =
                 !EtcdSettings.isLoopbackOrWildcard(member.initialPeers().keySet());
         if (localOnly && hasRemotePeers) {

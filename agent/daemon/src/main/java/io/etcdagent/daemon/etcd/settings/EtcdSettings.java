@@ -3,6 +3,7 @@ package io.etcdagent.daemon.etcd.settings;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.datadir.MemberFiles;
+import java.math.BigInteger;
 import java.net.URI;
 import java.net.URISyntaxException;
 import java.nio.file.Path;
@@ -14,6 +15,7 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.Set;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
@@ -22,11 +24,12 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * etcd's settings by flag name, each with its source. An empty value is treated as unset, so etcd's default applies.
- * A value that may appear in messages has no overrun; see {@link Redaction}.
+ * Only the name can be empty, by a flag or in a config file. A value that may appear in messages has no overrun; see {@link Redaction}.
  */
 public final class EtcdSettings {
 
     private static final Pattern TRAILING_SLASHES = Pattern.compile("/+$");
+    private static final Pattern SCHEME = Pattern.compile("^[A-Za-z]+:");
     private static final char REPLACEMENT_CHARACTER = 0xfffd;
 
     /** The defaults of etcd 3.4 to 3.6 (embed/config.go). */
@@ -34,8 +37,16 @@ public final class EtcdSettings {
             "name", "default",
             "listen-client-urls", "http://localhost:2379",
             "advertise-client-urls", "http://localhost:2379",
+            "listen-peer-urls", "http://localhost:2380",
             "initial-advertise-peer-urls", "http://localhost:2380",
             "initial-cluster-state", "new");
+
+    /** Maps each setting with advertised URLs to its listeners. */
+    private static final Map<String, String> LISTENERS =
+            Map.of("advertise-client-urls", "listen-client-urls", "initial-advertise-peer-urls", "listen-peer-urls");
+
+    /** The one variable that is no flag, and that etcd also reads if it has a config file (etcdmain/etcd.go). */
+    private static final String UNSUPPORTED_ARCH = "unsupported-arch";
 
     /**
      * Matches the settings that are known not to be secret. Any other variable in etcd's environment file may contain a
@@ -60,7 +71,15 @@ public final class EtcdSettings {
     private static final Set<String> WILDCARDS = Set.of("0.0.0.0", "[::]");
 
     private static final Pattern LOOPBACK_HOST = Pattern.compile("localhost|127\\.[0-9.]+|\\[::1]|\\[(0:){7}1]");
+
+    /** Go's values for true, and those of YAML, which a saved {@link LastRun} may contain. */
     private static final Set<String> TRUE_VALUES = Set.of("true", "1", "t", "y", "yes", "on");
+
+    private enum Source {
+        COMMAND,
+        CONFIG_FILE,
+        LAST_RUN
+    }
 
     private final Map<String, SourcedValue<String>> values;
     private final Path workingDirectory;
@@ -70,14 +89,14 @@ public final class EtcdSettings {
     /** The wrapper or the file that may pass settings which the agent cannot read, or null if there is none. */
     private final @Nullable String unknownSource;
 
-    private final boolean fromLastRun;
+    private final Source source;
 
     private EtcdSettings(
             Map<String, SourcedValue<String>> values,
             Path workingDirectory,
             boolean wrapped,
             @Nullable String unknownSource,
-            boolean fromLastRun) {
+            Source source) {
         Map<String, SourcedValue<String>> redacted = new LinkedHashMap<>(values);
         redacted.replaceAll(
                 (name, setting) -> isPrintable(name) || isPath(name) ? setting.map(Redaction::dropOverrun) : setting);
@@ -85,7 +104,7 @@ public final class EtcdSettings {
         this.workingDirectory = workingDirectory;
         this.wrapped = wrapped;
         this.unknownSource = unknownSource;
-        this.fromLastRun = fromLastRun;
+        this.source = source;
     }
 
     /**
@@ -96,22 +115,27 @@ public final class EtcdSettings {
      * @param workingDirectory etcd's working directory, against which relative paths are resolved
      */
     public static EtcdSettings of(Map<String, String> content, String origin, Path workingDirectory) {
-        return new EtcdSettings(Map.of(), workingDirectory, false, null, false).replaceWith(content, origin);
+        return new EtcdSettings(withOrigin(content, origin), workingDirectory, false, null, Source.COMMAND);
     }
 
     /** Creates settings from flags and variables. A flag takes precedence over its variable. */
     public static EtcdSettings of(EtcdCommand command, Path workingDirectory) {
         Map<String, SourcedValue<String>> values = new LinkedHashMap<>();
         command.environment().forEach((variable, value) -> {
-            if (variable.startsWith("ETCD_")) {
-                values.put(flag(variable), value);
+            if (variable.startsWith("ETCD_") && !value.value().isEmpty()) {
+                // etcd ignores a name such as ETCD_data_dir, but logs its value, which may have to be redacted.
+                values.put(variable(flag(variable)).equals(variable) ? flag(variable) : variable, value);
             }
         });
         command.flags()
                 .forEach((flag, value) ->
                         values.put(flag, new SourcedValue<>(value, "--" + flag + " " + command.origin())));
         return new EtcdSettings(
-                values, workingDirectory, !command.isEtcd(), command.isEtcd() ? null : command.program(), false);
+                values,
+                workingDirectory,
+                !command.isEtcd(),
+                command.isEtcd() ? null : command.program(),
+                Source.COMMAND);
     }
 
     /** Returns the flag name for a variable. */
@@ -124,16 +148,22 @@ public final class EtcdSettings {
      * file (etcdmain/config.go).
      */
     EtcdSettings replaceWith(Map<String, String> content, String origin) {
+        Map<String, SourcedValue<String>> result = withOrigin(content, origin);
+        get(UNSUPPORTED_ARCH).ifPresent(architecture -> result.put(UNSUPPORTED_ARCH, architecture));
+        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, Source.CONFIG_FILE);
+    }
+
+    private static Map<String, SourcedValue<String>> withOrigin(Map<String, String> content, String origin) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>();
         content.forEach((name, value) -> result.put(name, new SourcedValue<>(value, name + " " + origin)));
-        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, fromLastRun);
+        return result;
     }
 
     /** Returns a copy in which nothing is certain, because a file that could not be read may set or override it. */
     EtcdSettings without(Path file) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
         result.replaceAll((name, setting) -> new SourcedValue<>(setting.value(), setting.source(), false));
-        return new EtcdSettings(result, workingDirectory, wrapped, file.toString(), fromLastRun);
+        return new EtcdSettings(result, workingDirectory, wrapped, file.toString(), source);
     }
 
     /** Returns a copy in which the files and directories have other paths, as they do outside a container. */
@@ -143,7 +173,7 @@ public final class EtcdSettings {
                 ? setting.map(path ->
                         translation.apply(workingDirectory.resolve(path)).toString())
                 : setting);
-        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, fromLastRun);
+        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, source);
     }
 
     /** Returns whether a setting names a file or a directory. */
@@ -162,7 +192,7 @@ public final class EtcdSettings {
 
     /** Replaces all values with those that {@link LastRun} has completed. */
     EtcdSettings fromLastRun(Map<String, SourcedValue<String>> completed) {
-        return new EtcdSettings(completed, workingDirectory, wrapped, unknownSource, true);
+        return new EtcdSettings(completed, workingDirectory, wrapped, unknownSource, Source.LAST_RUN);
     }
 
     /** Returns whether it is known where etcd listens and where it keeps its data. */
@@ -172,7 +202,11 @@ public final class EtcdSettings {
 
     /** Returns whether these are the settings of etcd's last run, because the current ones could not be read. */
     public boolean isFromLastRun() {
-        return fromLastRun;
+        return source == Source.LAST_RUN;
+    }
+
+    boolean isFromConfigFile() {
+        return source == Source.CONFIG_FILE;
     }
 
     /**
@@ -187,14 +221,27 @@ public final class EtcdSettings {
                     ? new SourcedValue<>(current.value(), defined.source(), current.certain())
                     : current;
         });
-        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, fromLastRun);
+        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, source);
     }
 
     /** Returns a setting or etcd's default, or empty if there is neither. */
     public Optional<SourcedValue<String>> get(String name) {
         return Optional.ofNullable(values.get(name))
-                .filter(setting -> !setting.value().isEmpty())
+                .filter(setting -> !setting.value().isEmpty() || name.equals("name"))
                 .or(() -> Optional.ofNullable(DEFAULTS.get(name)).map(this::defaultValue));
+    }
+
+    /** Returns a setting, or else the given default of etcd, which is not certain if a source is unknown. */
+    SourcedValue<String> getOrDefault(String name, String fallback) {
+        return get(name).orElseGet(() -> defaultValue(fallback));
+    }
+
+    /** Returns a numeric setting in any of Go's notations, or empty if it is unset or malformed. */
+    public OptionalLong number(String name) {
+        return get(name).flatMap(setting -> GoNumbers.parseInteger(setting.value())).stream()
+                .filter(number -> number.bitLength() < Long.SIZE)
+                .mapToLong(BigInteger::longValue)
+                .findFirst();
     }
 
     /** Returns the variable name for a flag. */
@@ -345,12 +392,24 @@ public final class EtcdSettings {
 
     /** Returns a list of URLs. Unix socket URLs, which etcd also accepts, are omitted. */
     public SourcedValue<List<URI>> urls(String name) {
-        return get(name).orElseGet(() -> defaultValue("")).map(EtcdSettings::parseUrls);
+        SourcedValue<String> setting = getOrDefault(name, "");
+        SourcedValue<List<URI>> urls = setting.map(EtcdSettings::parseUrls);
+        // See UpdateDefaultClusterFromName in embed/config.go.
+        boolean replaced = LISTENERS.containsKey(name)
+                && setting.value().equals(DEFAULTS.get(name))
+                && urls(LISTENERS.get(name)).value().stream()
+                        .anyMatch(url -> UrlHost.of(url).equals("0.0.0.0"));
+        return replaced
+                ? new SourcedValue<>(
+                        urls.value(), urls.source() + ", which etcd replaces with an address of the host", false)
+                : urls;
     }
 
     static List<URI> parseUrls(String list) {
         return Arrays.stream(list.split(",", -1))
                 .map(String::strip)
+                .map(url -> SCHEME.matcher(url)
+                        .replaceFirst(scheme -> scheme.group().toLowerCase(Locale.ROOT)))
                 .map(EtcdSettings::parseUrl)
                 .flatMap(Optional::stream)
                 .toList();

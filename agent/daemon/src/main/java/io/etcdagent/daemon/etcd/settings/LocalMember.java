@@ -13,6 +13,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -40,6 +41,10 @@ public record LocalMember(
     private static final String AUTO_TLS_CERTIFICATE = "fixtures/client/cert.pem";
 
     private static final List<String> LOOPBACK_HOSTS = List.of("127.0.0.1", "localhost", "[::1]");
+
+    /** The values of log-outputs that are not files of their own. */
+    private static final Set<String> LOG_STREAMS =
+            Set.of("", "default", "stdout", "stderr", "systemd/journal", "/dev/stdout", "/dev/stderr", "/dev/null");
 
     private record KeyPairFiles(SourcedValue<Path> certificate, SourcedValue<Path> key) {}
 
@@ -121,7 +126,7 @@ public record LocalMember(
         return settings.path("trusted-ca-file")
                 .or(() -> file(settings, command.variable("ETCDCTL_CACERT")))
                 .or(() -> settings.get("auto-tls")
-                        .filter(setting -> settings.isEnabled("auto-tls"))
+                        .filter(setting -> settings.isEnabled("auto-tls") && !settings.isSet("cert-file"))
                         .map(setting -> setting.map(
                                 ignored -> settings.dataDirectory().value().resolve(AUTO_TLS_CERTIFICATE))))
                 .or(() -> settings.path("peer-trusted-ca-file"));
@@ -174,9 +179,11 @@ public record LocalMember(
      * URLs are omitted, because a proxy accepts connections even while etcd is down.
      */
     public List<URI> listenUrls(URI agentEndpoint) {
+        SourcedValue<List<URI>> peerUrls = settings.urls("listen-peer-urls");
+        boolean known = peerUrls.certain() || settings.isSet("listen-peer-urls");
         return Stream.concat(
                         clientListenUrls(agentEndpoint).stream(),
-                        settings.urls("listen-peer-urls").value().stream().map(LocalMember::toConnectable))
+                        known ? peerUrls.value().stream().map(LocalMember::toConnectable) : Stream.empty())
                 .toList();
     }
 
@@ -243,21 +250,21 @@ public record LocalMember(
                 .orElse(UrlHost.of(peerUrl));
     }
 
-    /** Returns the database quota, which is unknown if the setting is malformed. */
+    /** Returns the database quota, which is unknown if the setting is malformed, or may be in an unknown source. */
     public Quota quota() {
         return quota(settings);
     }
 
     /** Like {@link #quota()}, for any settings. */
     public static Quota quota(EtcdSettings settings) {
-        try {
-            long quota = settings.get("quota-backend-bytes")
-                    .map(setting -> Long.decode(setting.value().strip()))
-                    .orElse(0L);
-            return new Quota(quota == 0 ? DEFAULT_QUOTA_BYTES : quota);
-        } catch (NumberFormatException e) {
-            return Quota.UNKNOWN;
+        String name = "quota-backend-bytes";
+        if (!settings.isSet(name)) {
+            return settings.getOrDefault(name, "").certain() ? new Quota(DEFAULT_QUOTA_BYTES) : Quota.UNKNOWN;
         }
+        return settings.number(name).stream()
+                .mapToObj(bytes -> new Quota(bytes == 0 ? DEFAULT_QUOTA_BYTES : bytes))
+                .findFirst()
+                .orElse(Quota.UNKNOWN);
     }
 
     /** Returns the additional URLs that serve metrics, with wildcard addresses replaced by localhost. */
@@ -284,7 +291,8 @@ public record LocalMember(
         return settings.get("log-outputs").stream()
                 .flatMap(setting -> Stream.of(setting.value().split(",", -1)))
                 .map(String::strip)
-                .filter(output -> output.contains("/"))
+                .map(output -> output.replaceFirst("^file://", ""))
+                .filter(output -> !LOG_STREAMS.contains(output))
                 .findFirst()
                 .map(settings.workingDirectory()::resolve);
     }
@@ -315,18 +323,7 @@ public record LocalMember(
                 .map(file -> new TlsFiles(file.value(), certificateFile, keyFile));
     }
 
-    /**
-     * Returns whether auto-compaction is effective. A retention of zero, the default, disables it. So does a duration
-     * in revision mode, because etcd reads its nanoseconds as a number of revisions.
-     */
-    public boolean hasAutoCompaction() {
-        boolean revisionMode = settings.get("auto-compaction-mode")
-                .filter(mode -> mode.value().equals("revision"))
-                .isPresent();
-        return settings.get("auto-compaction-retention")
-                .map(SourcedValue::value)
-                .filter(retention -> retention.chars().anyMatch(digit -> digit >= '1' && digit <= '9'))
-                .filter(retention -> !revisionMode || retention.chars().allMatch(Character::isDigit))
-                .isPresent();
+    public AutoCompaction autoCompaction() {
+        return AutoCompaction.of(settings);
     }
 }

@@ -65,7 +65,7 @@ record PodManifest(String text, String image, EtcdCommand command, Map<Path, Pat
      * @throws IOException if it is not valid YAML, or is {@linkplain UnusualManifestException unusual}
      */
     static PodManifest parse(String text, Path file) throws IOException {
-        Map<?, ?> spec = map(Yaml.load(text, "it").get("spec"));
+        Map<?, ?> spec = map(map(Yaml.load(text, "it")).get("spec"));
         Map<?, ?> container = maps(spec.get("containers"))
                 .filter(candidate -> string(candidate.get("name")).equals("etcd"))
                 .findFirst()
@@ -185,7 +185,7 @@ record PodManifest(String text, String image, EtcdCommand command, Map<Path, Pat
 
     private static boolean definesEtcd(Path file) {
         try {
-            Map<?, ?> metadata = map(Yaml.load(readText(file), "it").get("metadata"));
+            Map<?, ?> metadata = map(map(Yaml.load(readText(file), "it")).get("metadata"));
             return string(metadata.get("name")).equals("etcd")
                     && string(metadata.get("namespace")).equals("kube-system");
         } catch (IOException e) {

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.health.resources;
 
 import io.etcdagent.daemon.cluster.probe.EtcdMetrics;
 import io.etcdagent.daemon.etcd.model.Quota;
+import io.etcdagent.daemon.etcd.settings.AutoCompaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import java.io.IOException;
 import java.nio.file.FileStore;
@@ -25,7 +26,7 @@ public record NodeMeasurements(
         List<EtcdMetrics> etcdMetrics,
         Optional<String> etcdMetricsFailure,
         Quota quota,
-        boolean autoCompaction,
+        AutoCompaction autoCompaction,
         DatabaseHistory history,
         List<DiskSpace> disks,
         List<CertificateFile> certificates,

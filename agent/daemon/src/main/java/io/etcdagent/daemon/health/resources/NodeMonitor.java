@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.etcd.settings.AutoCompaction;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
@@ -103,7 +104,7 @@ public final class NodeMonitor implements AutoCloseable {
     public record Sources(
             List<URI> metricsUrls,
             Quota quota,
-            boolean autoCompaction,
+            AutoCompaction autoCompaction,
             List<Path> directories,
             List<Path> certificates) {
 
@@ -128,7 +129,7 @@ public final class NodeMonitor implements AutoCloseable {
                             .sorted(Comparator.comparing(url -> !"http".equals(url.getScheme())))
                             .toList(),
                     member.map(LocalMember::quota).orElse(Quota.UNKNOWN),
-                    member.map(LocalMember::hasAutoCompaction).orElse(false),
+                    member.map(LocalMember::autoCompaction).orElse(AutoCompaction.UNKNOWN),
                     member.stream()
                             .flatMap(localMember -> Stream.concat(
                                     Stream.of(localMember

@@ -5,6 +5,7 @@ import static java.util.Comparator.comparingDouble;
 
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.Quota;
@@ -229,7 +230,8 @@ public record Thresholds(
     /** Checks that a growing database is compacted, either by etcd or by a client such as the Kubernetes API server. */
     private CheckView compaction() throws NoResultException {
         NodeMeasurements node = requireMeasurement();
-        if (node.autoCompaction()) {
+        Optional<EtcdVersion> version = cluster.localStatus().flatMap(status -> EtcdVersion.parse(status.version()));
+        if (node.autoCompaction().isEnabledIn(version)) {
             // After a leader change, etcd waits a full retention period, possibly days, before it compacts.
             return ok(Check.COMPACTION, "Automatic compaction is enabled.");
         }

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.model.Quota;
+import io.etcdagent.daemon.etcd.settings.AutoCompaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.health.resources.DatabaseHistory;
@@ -153,7 +154,7 @@ class AgentMetricsIT {
                         List.of(),
                         Optional.empty(),
                         Quota.UNKNOWN,
-                        false,
+                        AutoCompaction.OFF,
                         DatabaseHistory.EMPTY,
                         List.of(),
                         files,
@@ -245,7 +246,7 @@ class AgentMetricsIT {
                 List.of(),
                 Optional.empty(),
                 new Quota(quota),
-                false,
+                AutoCompaction.OFF,
                 DatabaseHistory.EMPTY,
                 List.of(
                         new DiskSpace(Path.of("/var/lib/etcd"), 100, 60, Optional.empty()),

@@ -63,7 +63,9 @@ class ConfigWarningsTest {
     @CsvSource(
             delimiter = '|',
             value = {
-                "http://localhost:2379 | node1=http://10.0.0.1:2380,node2=http://10.0.0.2:2380 | 1",
+                "http://localhost:12379 | node1=http://10.0.0.1:2380,node2=http://10.0.0.2:2380 | 1",
+                // Beside a wildcard listener, etcd replaces its default with an address of the host.
+                "http://localhost:2379 | node1=http://10.0.0.1:2380,node2=http://10.0.0.2:2380 | 0",
                 "http://0.0.0.0:2379 | node1=http://10.0.0.1:2380,node2=http://10.0.0.2:2380 | 1",
                 "http://127.0.0.1:2379 | node1=http://localhost:2380,node2=http://10.0.0.2:2380 | 1",
                 "http://127.0.0.1:2379,http://10.0.0.1:2379 | node1=http://10.0.0.1:2380,node2=http://10.0.0.2:2380 | 0",

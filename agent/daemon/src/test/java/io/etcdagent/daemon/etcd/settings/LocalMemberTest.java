@@ -19,6 +19,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -83,16 +84,75 @@ class LocalMemberTest {
 
     @ParameterizedTest
     @CsvSource({
-        "periodic, 1h, true",
-        "periodic, 0, false",
-        "periodic, 0h, false",
-        "revision, 1000, true",
-        "revision, 1h, false"
+        "periodic, 1h, ON",
+        "periodic, 0, OFF",
+        "periodic, 0h, OFF",
+        "periodic, -1h, OFF",
+        "'', 1, ON",
+        "revision, 1000, ON",
+        "revision, +1000, ON",
+        "revision, 1h, OFF"
     })
-    void hasAutoCompaction_dependsOnModeAndRetention(String mode, String retention, boolean expected) {
+    void autoCompaction_dependsOnModeAndRetention(String mode, String retention, AutoCompaction expected) {
         set("ETCD_AUTO_COMPACTION_MODE=" + mode, "ETCD_AUTO_COMPACTION_RETENTION=" + retention);
 
-        assertEquals(expected, member().hasAutoCompaction());
+        assertEquals(expected, member().autoCompaction());
+    }
+
+    @Test
+    void autoCompaction_withoutMode_dependsOnSource() {
+        EtcdSettings file = member().settings().replaceWith(Map.of("auto-compaction-retention", "1"), "in a file");
+        argv = List.of("/usr/bin/etcd", "--auto-compaction-retention=1", "--auto-compaction-mode=");
+
+        assertEquals(AutoCompaction.ON_SINCE_3_6, AutoCompaction.of(file));
+        assertEquals(AutoCompaction.ON_SINCE_3_6, member().autoCompaction());
+        assertEquals(AutoCompaction.UNKNOWN, AutoCompaction.of(file.without(Path.of("/etc/default/etcd"))));
+    }
+
+    @Test
+    void of_wrapper_guessesNeitherQuotaNorPeerListener() {
+        URI endpoint = URI.create("http://127.0.0.1:2379");
+        assertEquals(List.of(endpoint, URI.create("http://127.0.0.1:2380")), member().listenUrls(endpoint));
+
+        argv = List.of("/usr/local/bin/start-etcd.sh");
+
+        assertEquals(List.of(endpoint), member().listenUrls(endpoint));
+        assertEquals(Quota.UNKNOWN, member().quota());
+        set("ETCD_QUOTA_BACKEND_BYTES=8_000_000");
+        assertEquals(new Quota(8_000_000), member().quota());
+    }
+
+    @Test
+    void of_defaultAdvertisedUrlWithWildcardListener_isUncertain() {
+        set("ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380");
+
+        assertFalse(member().settings().urls("initial-advertise-peer-urls").certain());
+        assertTrue(member().settings().urls("advertise-client-urls").certain());
+    }
+
+    @Test
+    void of_autoTlsBesideCertificate_isIgnoredAsByEtcd() {
+        set("ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379", "ETCD_AUTO_TLS=true", "ETCD_CERT_FILE=/a.pem");
+        set("ETCD_PEER_TRUSTED_CA_FILE=/ca.pem");
+
+        assertEquals(Optional.of(Path.of("/ca.pem")), member().ca().map(SourcedValue::value));
+    }
+
+    @Test
+    void settings_configFile_keepsOnlyTheArchitectureVariable() {
+        set("ETCD_UNSUPPORTED_ARCH=arm64", "ETCD_NAME=m1");
+
+        assertEquals(
+                List.of("unsupported-arch"),
+                List.copyOf(member().settings().replaceWith(Map.of(), "").names()));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"systemd/journal,", "/dev/stderr,", "etcd.log, /srv/etcd.log", "file:///log/etcd, /log/etcd"})
+    void logFile_tellsFilesFromStreams(String output, @Nullable Path expected) {
+        set("ETCD_LOG_OUTPUTS=" + output);
+
+        assertEquals(Optional.ofNullable(expected), member().logFile());
     }
 
     @Test

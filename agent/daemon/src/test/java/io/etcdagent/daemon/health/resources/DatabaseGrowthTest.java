@@ -9,6 +9,7 @@ import io.etcdagent.protocol.NextStep;
 import java.util.function.LongUnaryOperator;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /** Evaluates the compaction and quota checks on typical histories of a database with a 2 GiB quota. */
@@ -72,6 +73,16 @@ class DatabaseGrowthTest {
                 .withAutoCompaction();
 
         assertEquals(CheckState.OK, node.view(Check.COMPACTION).state());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3.4.23, WARNING", "3.5.36, WARNING", "3.6.0, OK"})
+    void compaction_configFileWithoutMode_dependsOnVersion(String version, CheckState expected) {
+        NodeFixture node = new NodeFixture()
+                .history(30, DatabaseGrowthTest::slowGrowth, DatabaseGrowthTest::neverCompacted)
+                .withRetentionButNoMode(version);
+
+        assertEquals(expected, node.view(Check.COMPACTION).state());
     }
 
     @Test

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.health.resources;
 
 import io.etcdagent.daemon.etcd.model.Quota;
+import io.etcdagent.daemon.etcd.settings.AutoCompaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.health.resources.DatabaseHistory.Sample;
@@ -32,7 +33,7 @@ final class NodeFixture {
     private Optional<String> failure = Optional.empty();
     private Duration age = Duration.ofSeconds(10);
     private boolean measured = true;
-    private boolean autoCompaction;
+    private AutoCompaction autoCompaction = AutoCompaction.OFF;
     private DatabaseHistory history = DatabaseHistory.EMPTY.with(new Sample(0, 15 * MIB, 0));
 
     NodeFixture() {
@@ -96,7 +97,15 @@ final class NodeFixture {
     }
 
     NodeFixture withAutoCompaction() {
-        autoCompaction = true;
+        autoCompaction = AutoCompaction.ON;
+        return this;
+    }
+
+    NodeFixture withRetentionButNoMode(String version) {
+        autoCompaction = AutoCompaction.ON_SINCE_3_6;
+        for (int memberNumber = 1; memberNumber <= 3; memberNumber++) {
+            cluster.version(memberNumber, version);
+        }
         return this;
     }
 

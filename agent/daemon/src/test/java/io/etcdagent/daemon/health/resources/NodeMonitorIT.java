@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
+import io.etcdagent.daemon.etcd.settings.AutoCompaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
@@ -57,7 +58,8 @@ class NodeMonitorIT {
             URI endpoint = cluster.member(0).clientUrl();
             EtcdConnection etcd = connections.get(endpoint);
             NodeMonitor monitor = monitor(
-                    new Sources(List.of(UNREACHABLE_URL, endpoint), new Quota(1), false, List.of(), List.of()),
+                    new Sources(
+                            List.of(UNREACHABLE_URL, endpoint), new Quota(1), AutoCompaction.OFF, List.of(), List.of()),
                     () -> 0);
 
             monitor.measure();
@@ -142,8 +144,8 @@ class NodeMonitorIT {
     void measure_allUrlsUnreachable_reportsEachUrl() {
         URI secondUrl = URI.create("http://127.0.0.1:2");
 
-        NodeMeasurements measurements = measureOnce(
-                new Sources(List.of(UNREACHABLE_URL, secondUrl), new Quota(7), false, List.of(), List.of()));
+        NodeMeasurements measurements = measureOnce(new Sources(
+                List.of(UNREACHABLE_URL, secondUrl), new Quota(7), AutoCompaction.OFF, List.of(), List.of()));
 
         String failure = measurements.etcdMetricsFailure().orElseThrow();
         assertTrue(failure.contains("http://127.0.0.1:1/metrics: Connection refused"), failure);
@@ -215,12 +217,17 @@ class NodeMonitorIT {
                 List.of(listener, ca));
 
         assertEquals(
-                new Sources(List.of(UNREACHABLE_URL), NO_QUOTA, false, List.of(), List.of(ca, leaf, listener)),
+                new Sources(
+                        List.of(UNREACHABLE_URL),
+                        NO_QUOTA,
+                        AutoCompaction.UNKNOWN,
+                        List.of(),
+                        List.of(ca, leaf, listener)),
                 sources);
     }
 
     private static Sources sources(List<URI> metrics, List<Path> directories, List<Path> certificates) {
-        return new Sources(metrics, NO_QUOTA, false, directories, certificates);
+        return new Sources(metrics, NO_QUOTA, AutoCompaction.OFF, directories, certificates);
     }
 
     private static NodeMeasurements measureOnce(Sources sources) {
