@@ -11,6 +11,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 /** Explains why the agent cannot read a file, and how to grant access. */
 public final class ReadAccess {
 
+    private static final String CREDENTIALS = "/run/credentials";
     private static final int GROUP_OR_WORLD_WRITABLE = 0022;
 
     /**
@@ -50,6 +51,12 @@ public final class ReadAccess {
     static Denial explainDenial(Path file, String user, boolean useGroup) {
         String denied = "permission denied for user " + user;
         Path absolute = file.toAbsolutePath();
+        if (absolute.startsWith(CREDENTIALS)) {
+            return new Denial(
+                    "systemd shows the credentials of a unit to no other service",
+                    "In /etc/default/etcd-agent, set ETCD_AGENT_CACERT, ETCD_AGENT_CERT and ETCD_AGENT_KEY to files that "
+                            + user + " can read. Then run: systemctl restart etcd-agent");
+        }
         String reason = denied + " (" + describeOwnership(absolute) + ")";
         Path directory = Path.of("/");
         for (Path name : absolute) {

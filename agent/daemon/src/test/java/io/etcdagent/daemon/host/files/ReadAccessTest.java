@@ -30,6 +30,14 @@ class ReadAccessTest {
     }
 
     @Test
+    void explainDenial_credentialOfUnit_advisesOwnFiles() {
+        String message = ReadAccess.explainDenial(Path.of("/run/credentials/etcd.service/key"), "etcd", false)
+                .describe();
+
+        assertTrue(message.contains("credentials of a unit") && message.contains("ETCD_AGENT_CACERT"), message);
+    }
+
+    @Test
     void describeDenial_redirectedPath_suggestsNoChange() throws Exception {
         Path link = Files.createSymbolicLink(directory.resolve("key.pem"), Path.of("/etc/passwd"));
 
