@@ -193,11 +193,25 @@ public final class JoinGates {
     /** Evaluates the gates that depend only on this host, for a cluster that a rebuild has yet to create. */
     public static List<GateView> checkInAdvance(HostState host, List<String> peerErrors, DataState data) {
         return Gate.pruneCauses(List.of(
-                etcdBinary(host).toView(GateId.ETCD_BINARY),
+                etcdBinaryInAdvance(host).toView(GateId.ETCD_BINARY),
                 hasOwnName(host).toView(GateId.UNIQUE_MEMBER),
                 peerConnectivity(host, peerErrors).toView(GateId.PEER_CONNECTIVITY),
                 RecoverGates.dataDirectory(data).toView(GateId.DATA_DIRECTORY),
                 RecoverGates.diskSpace(data).toView(GateId.DISK_SPACE)));
+    }
+
+    /** The member may still be a healthy voter, so this advises neither a stop nor the manual steps of a join. */
+    private static GateResult etcdBinaryInAdvance(HostState host) {
+        if (host.joinSupport() instanceof JoinSupport.Unsupported unsupported) {
+            return fail("The agent cannot run etcd to copy the data: " + unsupported.reason() + ".", CHECK_CONFIG);
+        }
+        if (host.joinSupport() instanceof JoinSupport.SettingsChanged && !host.isEtcdDown()) {
+            return fail(
+                    "etcd runs with another name, peer URL or data directory than the agent finds for its next start.",
+                    CHECK_CONFIG.withPurpose(
+                            "Correct those settings, or restart the member to apply them. To compare them"));
+        }
+        return etcdBinary(host);
     }
 
     /** Returns the failed gate for an endpoint that returns no confirmed member list. */
