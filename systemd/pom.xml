@@ -11,5 +11,11 @@
   </parent>
   <artifactId>etcd-agent-systemd</artifactId>
   <name>etcd-agent: systemd</name>
-  <description>Java wrappers for systemctl and journalctl, and the unit files.</description>
+  <description>Java wrappers for systemctl, busctl and journalctl, and the unit files.</description>
+  <dependencies>
+    <dependency>
+      <groupId>io.avaje</groupId>
+      <artifactId>avaje-json-core</artifactId>
+    </dependency>
+  </dependencies>
 </project>

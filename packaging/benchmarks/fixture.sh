@@ -68,16 +68,21 @@ etcdctl() {
 
 etcdctl_health() { etcdctl endpoint health --cluster; }
 
-# The members do not run under systemd, so a stub systemctl reports the first member to the agent as an active unit.
+# The members do not run under systemd, so stubs of its tools report the first member to the agent as an active unit.
 stub_systemctl() {
     mkdir "$work/bin"
     cat >"$work/bin/systemctl" <<END
 #!/bin/sh
 printf '%s\n' LoadState=loaded ActiveState=active SubState=running Result=success ExecMainStatus=0 NRestarts=0 \\
-    InvocationID=00000000000000000000000000000001 MainPID=${pids[0]} StateChangeTimestamp= ControlGroup= \\
-    'ExecStart={ path=$etcd/etcd ; argv[]=$(tr '\0' ' ' <"/proc/${pids[0]}/cmdline"); ignore_errors=no }'
+    InvocationID=00000000000000000000000000000001 MainPID=${pids[0]} StateChangeTimestamp= ControlGroup=
 END
-    chmod +x "$work/bin/systemctl"
+    cat >"$work/bin/busctl" <<END
+#!/bin/sh
+[ "\$3" = call ] || exec echo '{"data":[]}'
+echo '{"data":[{"LoadState":{"data":"loaded"},"MainPID":{"data":${pids[0]}},
+    "ExecStartEx":{"data":[["$etcd/etcd",[$(tr '\0' '\n' <"/proc/${pids[0]}/cmdline" | sed 's/.*/"&"/' | paste -sd ,)],[]]]}}]}'
+END
+    chmod +x "$work/bin/systemctl" "$work/bin/busctl"
 }
 
 start_agent() {

@@ -112,7 +112,8 @@ public final class Journalctl {
      * omits messages over 4 KiB and encodes colored ones as byte arrays.
      */
     private boolean read(String source, List<String> options, LineTail output) throws SystemdException {
-        List<String> argv = new ArrayList<>(List.of(program, "--quiet", "--no-pager", "--output=cat"));
+        // With LogNamespace=, a service's output is in another journal than systemd's messages about it.
+        List<String> argv = new ArrayList<>(List.of(program, "--quiet", "--no-pager", "--namespace=*", "--output=cat"));
         argv.addAll(options);
         try {
             Command.Result result =

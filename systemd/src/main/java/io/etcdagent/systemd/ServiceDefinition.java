@@ -1,8 +1,11 @@
 package io.etcdagent.systemd;
 
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
-import java.util.Map;
-import java.util.regex.Matcher;
+import java.util.Optional;
+import java.util.function.Function;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
@@ -14,64 +17,37 @@ import java.util.stream.Stream;
  * @param environment the assignments of {@code Environment=}, in order
  * @param environmentFiles the files of {@code EnvironmentFile=}, in order; later assignments override earlier ones
  * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are applied last
- * @param command the arguments of the last {@code ExecStart=}, starting with the program, or an empty list. systemctl
- *     prints them unquoted, so an argument that contains a space is split.
+ * @param command the last {@code ExecStart=}
  * @param preparesStart whether a start runs something before that command: {@code ExecStartPre=}, or another service
  * @param cleansUp whether a stop is followed by {@code ExecStopPost=}
  * @param mainPid the PID of the main process, or 0 if it is not running
  * @param user the service's user, or an empty string for root
  * @param group the service's primary group, or an empty string for the user's default
  * @param supplementaryGroups the groups of {@code SupplementaryGroups=}
- * @param workingDirectory the directory against which relative paths are resolved
+ * @param workingDirectory empty if it is the home of a user who could not be looked up
  * @param unitFiles the unit file and its drop-ins
  * @param reloadNeeded whether the unit files have changed since systemd loaded them
  */
 public record ServiceDefinition(
         UnitName unit,
         String loadState,
+        SystemVariables systemVariables,
         List<String> environment,
         List<EnvironmentFileEntry> environmentFiles,
         List<String> unsetEnvironment,
-        List<String> command,
+        ExecCommand command,
         boolean preparesStart,
         boolean cleansUp,
         long mainPid,
         String user,
         String group,
         List<String> supplementaryGroups,
-        String workingDirectory,
+        Optional<WorkingDirectory> workingDirectory,
+        Output output,
         List<String> unitFiles,
         boolean reloadNeeded) {
 
-    private static final List<String> PROPERTIES = List.of(
-            "LoadState",
-            "Environment",
-            "EnvironmentFiles",
-            "UnsetEnvironment",
-            "ExecStart",
-            "ExecStartPre",
-            "ExecStopPost",
-            "After",
-            "Wants",
-            "Requires",
-            "BindsTo",
-            "MainPID",
-            "User",
-            "Group",
-            "SupplementaryGroups",
-            "WorkingDirectory",
-            "FragmentPath",
-            "DropInPaths",
-            "NeedDaemonReload");
-
-    private static final Pattern COMMAND = Pattern.compile(" argv\\[\\]=(.*?) ; (?:ignore_errors|flags)=");
-    private static final Pattern FILE = Pattern.compile("(.*) \\(ignore_errors=(yes|no)\\)");
-
-    /** Matches an assignment. systemctl quotes and C-escapes one with a space, quote, backslash or dollar sign. */
-    private static final Pattern ASSIGNMENT = Pattern.compile("\"((?:[^\"\\\\]++|\\\\.)*+)\"|[^ ]+");
-
-    /** Matches a backslash escape. Those of control characters are not decoded, as no etcd setting contains them. */
-    private static final Pattern ESCAPED = Pattern.compile("\\\\(.)");
+    private static final Pattern ACCOUNT_VARIABLE = Pattern.compile("\\$\\{?(?:HOME|USER|LOGNAME)\\b");
 
     /**
      * An {@code EnvironmentFile=} entry.
@@ -81,79 +57,118 @@ public record ServiceDefinition(
      */
     public record EnvironmentFileEntry(String path, boolean optional) {}
 
+    /**
+     * A command line.
+     *
+     * @param program the file to execute. With the prefix "@", it differs from the first argument
+     * @param argv empty if the service has no command
+     * @param expandsVariables false with the prefix ":"
+     * @param searchPath the directories of {@code ExecSearchPath=}, for a program without one
+     */
+    public record ExecCommand(String program, List<String> argv, boolean expandsVariables, List<String> searchPath) {}
+
+    /**
+     * The directory against which relative paths are resolved.
+     *
+     * @param optional whether the service starts in the root directory if this one is missing
+     */
+    public record WorkingDirectory(String path, boolean optional) {}
+
+    /**
+     * Where the service's standard error goes, to which etcd logs by default.
+     *
+     * @param setting {@code StandardError}, or {@code StandardOutput} if the former follows it
+     * @param kind such as {@code journal}, {@code append} or {@code null}. systemd does not reveal the path of a file
+     * @param namespace the journal of {@code LogNamespace=}, or an empty string for the default one
+     * @param since when the latest start began, or the epoch
+     */
+    public record Output(String setting, String kind, String namespace, Instant since) {}
+
     /** A source of definitions. */
     @FunctionalInterface
     public interface Reader {
+        /** Returns the unit's current definition. */
         ServiceDefinition read(UnitName unit) throws SystemdException;
     }
 
-    static ServiceDefinition read(Systemctl systemctl, UnitName unit) throws SystemdException {
-        Map<String, List<String>> properties = systemctl.showAll(unit, PROPERTIES);
+    /**
+     * Interprets the properties of a service.
+     *
+     * @param accounts looks up a user. It is called only for a service that depends on the result, as few do
+     */
+    public static ServiceDefinition of(
+            UnitName unit,
+            BusProperties properties,
+            List<String> managerEnvironment,
+            Function<String, Optional<Account>> accounts) {
+        String user = properties.text("User");
+        ExecCommand command = readCommand(properties);
+        Optional<Account> account = !user.isEmpty() && command.argv().stream().anyMatch(ACCOUNT_VARIABLE.asPredicate())
+                ? accounts.apply(user)
+                : Optional.empty();
         return new ServiceDefinition(
                 unit,
-                lastValue(properties, "LoadState"),
-                parseAssignments(lastValue(properties, "Environment")),
-                properties.getOrDefault("EnvironmentFiles", List.of()).stream()
-                        .map(FILE::matcher)
-                        .filter(Matcher::matches)
-                        .map(file -> new EnvironmentFileEntry(
-                                file.group(1), file.group(2).equals("yes")))
+                properties.text("LoadState"),
+                SystemVariables.of(properties, managerEnvironment, account),
+                properties.texts("Environment"),
+                properties.structures("EnvironmentFiles").stream()
+                        .map(file ->
+                                new EnvironmentFileEntry(String.valueOf(file.get(0)), Boolean.TRUE.equals(file.get(1))))
                         .toList(),
-                parseAssignments(lastValue(properties, "UnsetEnvironment")),
-                parseCommand(lastValue(properties, "ExecStart")),
+                properties.texts("UnsetEnvironment"),
+                command,
                 preparesStart(properties),
-                !lastValue(properties, "ExecStopPost").isEmpty(),
-                parseMainPid(lastValue(properties, "MainPID")),
-                lastValue(properties, "User"),
-                lastValue(properties, "Group"),
-                parseAssignments(lastValue(properties, "SupplementaryGroups")),
-                // Strip the prefix that marks the directory as optional.
-                lastValue(properties, "WorkingDirectory").replaceFirst("^[!-]", ""),
-                Stream.concat(
-                                Stream.of(lastValue(properties, "FragmentPath")),
-                                parseAssignments(lastValue(properties, "DropInPaths")).stream())
+                !properties.structures("ExecStopPost").isEmpty(),
+                properties.number("MainPID"),
+                user,
+                properties.text("Group"),
+                properties.texts("SupplementaryGroups"),
+                readWorkingDirectory(
+                        properties.text("WorkingDirectory"), () -> accounts.apply(user.isEmpty() ? "root" : user)),
+                readOutput(properties),
+                Stream.concat(Stream.of(properties.text("FragmentPath")), properties.texts("DropInPaths").stream())
                         .filter(file -> !file.isEmpty())
                         .toList(),
-                lastValue(properties, "NeedDaemonReload").equals("yes"));
+                properties.isTrue("NeedDaemonReload"));
     }
 
     public boolean runsAsRoot() {
         return List.of("", "root", "0").contains(user);
     }
 
-    private static boolean preparesStart(Map<String, List<String>> properties) {
-        List<String> earlierUnits = parseAssignments(lastValue(properties, "After"));
-        return !lastValue(properties, "ExecStartPre").isEmpty()
+    /** An element of ExecStartEx begins with the program, the arguments and the flags that stand for the prefixes. */
+    private static ExecCommand readCommand(BusProperties properties) {
+        List<List<?>> commands = properties.structures("ExecStartEx");
+        List<?> last = commands.isEmpty() ? List.of("", List.of(), List.of()) : commands.get(commands.size() - 1);
+        return new ExecCommand(
+                String.valueOf(last.get(0)),
+                BusProperties.toTexts(last.get(1)),
+                !BusProperties.toTexts(last.get(2)).contains("no-env-expand"),
+                properties.texts("ExecSearchPath"));
+    }
+
+    private static boolean preparesStart(BusProperties properties) {
+        List<String> earlierUnits = properties.texts("After");
+        return !properties.structures("ExecStartPre").isEmpty()
                 || Stream.of("Wants", "Requires", "BindsTo")
-                        .flatMap(name -> parseAssignments(lastValue(properties, name)).stream())
+                        .flatMap(name -> properties.texts(name).stream())
                         .anyMatch(unit -> unit.endsWith(".service") && earlierUnits.contains(unit));
     }
 
-    private static String lastValue(Map<String, List<String>> properties, String name) {
-        List<String> values = properties.getOrDefault(name, List.of(""));
-        return values.get(values.size() - 1);
+    /** systemd reports the unit's prefix "-" as "!". */
+    private static Optional<WorkingDirectory> readWorkingDirectory(String value, Supplier<Optional<Account>> account) {
+        boolean optional = value.startsWith("!");
+        String path = optional ? value.substring(1) : value;
+        return (path.equals("~") ? account.get().map(Account::home) : Optional.of(path))
+                .map(directory -> new WorkingDirectory(directory.isEmpty() ? "/" : directory, optional));
     }
 
-    private static List<String> parseAssignments(String output) {
-        return ASSIGNMENT
-                .matcher(output)
-                .results()
-                .map(match -> match.group(1) == null
-                        ? match.group()
-                        : ESCAPED.matcher(match.group(1)).replaceAll("$1"))
-                .toList();
-    }
-
-    private static List<String> parseCommand(String output) {
-        Matcher matcher = COMMAND.matcher(output);
-        return matcher.find()
-                ? Stream.of(matcher.group(1).split(" ", -1))
-                        .filter(argument -> !argument.isEmpty())
-                        .toList()
-                : List.of();
-    }
-
-    static long parseMainPid(String output) {
-        return output.matches("\\d{1,18}") ? Long.parseLong(output) : 0;
+    private static Output readOutput(BusProperties properties) {
+        String setting = properties.text("StandardError").equals("inherit") ? "StandardOutput" : "StandardError";
+        return new Output(
+                setting,
+                properties.text(setting),
+                properties.text("LogNamespace"),
+                Instant.EPOCH.plus(properties.number("InactiveExitTimestamp"), ChronoUnit.MICROS));
     }
 }

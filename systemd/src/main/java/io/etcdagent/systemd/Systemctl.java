@@ -56,8 +56,7 @@ public final class Systemctl {
     }
 
     /**
-     * Like {@link #show}, but returns all values of repeated properties such as {@code EnvironmentFiles} and {@code
-     * ExecStart}.
+     * Like {@link #show}, but returns all values of repeated properties such as {@code ExecStartPre}.
      */
     public Map<String, List<String>> showAll(UnitName unit, List<String> properties) throws SystemdException {
         Map<String, List<String>> values = new LinkedHashMap<>();
@@ -73,11 +72,6 @@ public final class Systemctl {
     /** Returns a property of the service manager itself, or an empty string if it has none of that name. */
     public String showManager(String property) throws SystemdException {
         return query("the service manager", "--property=" + property, "--value").strip();
-    }
-
-    /** Reads the definition of a service. A missing unit is reported through {@link ServiceDefinition#loadState()}. */
-    public ServiceDefinition definition(UnitName unit) throws SystemdException {
-        return ServiceDefinition.read(this, unit);
     }
 
     /**
@@ -106,7 +100,8 @@ public final class Systemctl {
                     throw new SystemdException(
                             "the stop of " + unit + " timed out after " + stopTimeout.toMillis() + " ms");
                 }
-                awaitExit(ServiceDefinition.parseMainPid(state.getOrDefault("MainPID", "")), elapsed);
+                String mainPid = state.getOrDefault("MainPID", "");
+                awaitExit(mainPid.matches("\\d{1,18}") ? Long.parseLong(mainPid) : 0, elapsed);
             }
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
@@ -175,12 +170,15 @@ public final class Systemctl {
         return result.stdout();
     }
 
+    /** Returns the continuation of a sentence if the output of one of systemd's tools says that it cannot be reached. */
+    static String explainCause(String output) {
+        return NO_SYSTEMD.matcher(output).find() ? ": systemd is not running or its bus is not responding" : "";
+    }
+
     /** Explains a failure to the operator, according to systemctl's error output. */
     private static SystemdException explainFailure(String verb, String subject, String output) {
-        String cause = "";
-        if (NO_SYSTEMD.matcher(output).find()) {
-            cause = ": systemd is not running or its bus is not responding";
-        } else if (output.contains("is masked")) {
+        String cause = explainCause(output);
+        if (output.contains("is masked")) {
             cause = ": the unit is masked. To unmask it, run: systemctl unmask '" + subject + "'";
         } else if (output.contains("not found") || output.contains("not loaded")) {
             cause = ": unit not found. To list all units, run 'systemctl list-units --all'";

@@ -1,11 +1,11 @@
 package io.etcdagent.systemd;
 
-/** Thrown when systemctl or journalctl fails, times out or cannot be run. The message is meant for operators. */
+/** Thrown when one of systemd's tools fails, times out or cannot be run. The message is meant for operators. */
 public final class SystemdException extends Exception {
 
     private static final long serialVersionUID = 1;
 
-    SystemdException(String message) {
+    public SystemdException(String message) {
         super(message);
     }
 

@@ -58,7 +58,7 @@ class JournalctlTest {
 
         assertEquals(List.of("two", "three"), journal.tail(new UnitName("etcd.service"), 2));
         assertEquals(
-                List.of("--quiet --no-pager --output=cat --lines=2 --unit=etcd.service"),
+                List.of("--quiet --no-pager --namespace=* --output=cat --lines=2 --unit=etcd.service"),
                 Files.readAllLines(directory.resolve("calls")));
     }
 

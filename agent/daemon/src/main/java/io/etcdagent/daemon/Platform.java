@@ -46,6 +46,7 @@ import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.datadir.files.CurrentUser;
 import io.etcdagent.datadir.wal.LockTable;
+import io.etcdagent.systemd.Busctl;
 import io.etcdagent.systemd.Command;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.Systemctl;
@@ -73,7 +74,8 @@ public class Platform {
     private static final Path ADAPTED_DROP_IN = Path.of("/etc/systemd/system/etcd-agent.service.d/10-etcd.conf");
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
-    private final DefinitionCache definitions = new DefinitionCache(new Systemctl()::definition, Path.of("/"));
+    private final ServiceDefinition.Reader systemd = new Busctl();
+    private final DefinitionCache definitions = new DefinitionCache(systemd, Path.of("/"));
 
     private final CachedWalReader walReader = new CachedWalReader(LockTable.system(), () -> time().nanos());
 
@@ -93,12 +95,13 @@ public class Platform {
 
     /** Reads the configuration of the local member from its unit. */
     protected EtcdDiscovery.DiscoveryResult discover(Deployment deployment) {
-        return discovery().discover(deployment);
+        return discovery(definitions).discover(deployment);
     }
 
     /** Reads the command and settings of the unit's next start. Callers may execute the program in that command. */
     protected NextStart readNextStart(Deployment deployment) throws UnitException {
-        NextStart nextStart = discovery().readNextStart(deployment);
+        // Never cached, because no file reveals a 'systemctl set-environment'.
+        NextStart nextStart = discovery(systemd).readNextStart(deployment);
         // The unit's user may have changed since etcd-agent-adapt ran, and that user may be able to replace the
         // program.
         if (nextStart.user().isPresent() && CurrentUser.isRoot()) {
@@ -129,8 +132,8 @@ public class Platform {
         return UnprivilegedCheck.run(service, System.getenv(), files);
     }
 
-    private EtcdDiscovery discovery() {
-        return new EtcdDiscovery(definitions, PROC, System.getenv());
+    private static EtcdDiscovery discovery(ServiceDefinition.Reader reader) {
+        return new EtcdDiscovery(reader, PROC, System.getenv());
     }
 
     /** Returns the directories that the agent's unit hides from it. */
@@ -162,7 +165,7 @@ public class Platform {
     EtcdUnit createUnit(AgentConfig config, StateDirectory stateDirectory) throws IOException, UnitException {
         return config.deployment()
                 .unit()
-                .<EtcdUnit>map(unit -> new SystemdUnit(unit, RESCUE_TIMER))
+                .<EtcdUnit>map(unit -> new SystemdUnit(unit, RESCUE_TIMER, definitions))
                 .orElseGet(() -> new StaticPod(
                         KubeadmSpelling.MANIFEST, POD_LOGS, new EtcdProcesses(PROC), spelling(config), time()));
     }

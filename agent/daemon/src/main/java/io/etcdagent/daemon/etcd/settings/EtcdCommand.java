@@ -10,8 +10,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
-import java.util.regex.Matcher;
+import java.util.function.Function;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 
 /**
  * The command line and environment of etcd, taken from its unit or from a running process.
@@ -30,24 +31,17 @@ public record EtcdCommand(
     /** Matches the etcd binary, optionally with a version suffix, but not scripts such as etcd-start.sh. */
     private static final Pattern ETCD_PROGRAM = Pattern.compile("(?:.*/)?etcd(?:-?v?[0-9][0-9.]*)?");
 
-    private static final Pattern EMBEDDED_VARIABLE = Pattern.compile("\\$(?:\\$|\\{([A-Za-z_][A-Za-z0-9_]*)\\})");
-    private static final Pattern TOKEN = Pattern.compile("(?:'[^']*'|\"(?:[^\"\\\\]|\\\\.)*\"|[^\\s'\"])+");
-
-    /** Programs that run the rest of their command line unchanged. */
-    private static final Pattern LAUNCHER =
-            Pattern.compile("(?:.*/)?(?:env|nice|ionice|chrt|taskset|numactl|(?:ba|da)?sh)");
-
     /**
-     * Matches the arguments that may precede etcd: options, numbers, assignments that etcd does not read, and further
-     * launchers.
+     * Matches the flags that the agent reads and that have a value, which Go takes from the next argument even if that
+     * looks like a flag.
      */
-    private static final Pattern LAUNCHER_ARGUMENT = Pattern.compile(
-            "exec|-[cnat]?[0-9]*|[0-9,-]+|--(?:interleave|cpunodebind|membind)=[\\w,-]+|(?!ETCD_)\\w+=(?:\\w*|\\$\\(nproc\\))|"
-                    + LAUNCHER.pattern());
+    private static final Pattern VALUE_FLAG = Pattern.compile(
+            "name|initial-cluster(?:-state|-token)?|.*-(?:dir|file|urls|bytes|count|interval|timeout|retention|outputs)|auto-compaction-mode");
 
-    /** Matches an argument that a shell would not alter, apart from removing its quotes. */
-    private static final Pattern LITERAL =
-            Pattern.compile("(?:[\\w./:,=@+%-]|\"[\\w./:,=@+%\\[\\]-]*\")+", Pattern.UNICODE_CHARACTER_CLASS);
+    private static final Pattern FLAG_OR_END = Pattern.compile("-[^0-9].*", Pattern.DOTALL);
+
+    /** A flag with its value, and the arguments that it was made of. */
+    public record Flag(String name, String value, List<String> arguments) {}
 
     /** Creates a command, and reads its program to tell whether that is a script. */
     static EtcdCommand of(List<String> argv, String origin, Map<String, SourcedValue<String>> environment) {
@@ -68,51 +62,27 @@ public record EtcdCommand(
     }
 
     /**
-     * Expands variables as systemd does (systemd.service(5), "Command lines"). A standalone {@code $NAME} is split into
-     * several arguments, {@code ${NAME}} is replaced in place, and {@code $$} becomes a dollar sign. Unset variables
-     * expand to an empty string.
+     * Returns the inner etcd command if this one merely launches it, and otherwise this command.
+     *
+     * @param variables returns the value that a shell would get
      */
-    static List<String> expand(List<String> argv, Map<String, SourcedValue<String>> environment) {
-        List<String> expanded = new ArrayList<>();
-        for (String argument : argv) {
-            if (argument.startsWith("$") && !argument.startsWith("${") && !argument.startsWith("$$")) {
-                TOKEN.matcher(value(environment, argument.substring(1)))
-                        .results()
-                        .forEach(token -> expanded.add(token.group().replaceAll("['\"]", "")));
-            } else {
-                expanded.add(EMBEDDED_VARIABLE
-                        .matcher(argument)
-                        .replaceAll(match -> Matcher.quoteReplacement(
-                                match.group(1) == null ? "$" : value(environment, match.group(1)))));
-            }
-        }
-        return expanded;
-    }
-
-    private static String value(Map<String, SourcedValue<String>> environment, String name) {
-        return Optional.ofNullable(environment.get(name))
-                .map(SourcedValue::value)
-                .orElse("");
-    }
-
-    /**
-     * Returns the inner etcd command if this one merely launches it, as in {@code bash -c "GOMAXPROCS=$(nproc)
-     * /usr/bin/etcd"} or {@code ionice -c2 /usr/bin/etcd}. Returns this command if the launcher could change etcd's
-     * settings.
-     */
-    EtcdCommand unwrap() {
-        if (!LAUNCHER.matcher(program()).matches()) {
-            return this;
-        }
-        List<String> remaining =
-                argv.stream().dropWhile(LAUNCHER_ARGUMENT.asMatchPredicate()).toList();
-        if (remaining.isEmpty() || !remaining.stream().allMatch(LITERAL.asMatchPredicate())) {
-            return this;
-        }
-        List<String> unquoted =
-                remaining.stream().map(argument -> argument.replace("\"", "")).toList();
-        EtcdCommand inner = of(unquoted, origin, environment);
+    EtcdCommand unwrap(Function<String, Optional<String>> variables) {
+        EtcdCommand inner = of(new Launchers(variables).unwrap(argv), origin, environment);
         return inner.isEtcd() ? inner : this;
+    }
+
+    /** Returns the arguments, and the words in each, since one may be a shell script. That is only good for a search. */
+    static Stream<String> words(List<String> arguments) {
+        return arguments.stream()
+                .flatMap(argument -> Stream.concat(
+                        Stream.of(argument),
+                        Stream.of(argument.replaceAll("[\"']", "").split("\\s+", -1))))
+                .distinct();
+    }
+
+    EtcdCommand withProgram(String program) {
+        return new EtcdCommand(
+                Stream.concat(Stream.of(program), argv.stream().skip(1)).toList(), origin, environment, script);
     }
 
     /** Replaces a wrapper with the deployment's host command, if it has one. A unit that runs etcd itself knows best. */
@@ -150,29 +120,38 @@ public record EtcdCommand(
                 .filter(variable -> !variable.value().isEmpty());
     }
 
-    /**
-     * Parses etcd's flags like Go's flag package: one or two dashes, with the value after {@code =} or in the next
-     * argument, up to the first non-flag argument. A flag without a value is true, and the last duplicate wins. Returns
-     * an empty map if the program is not etcd.
-     */
+    /** Returns the value of each flag. The last duplicate wins. The map is empty if the program is not etcd. */
     public Map<String, String> flags() {
         Map<String, String> flags = new LinkedHashMap<>();
+        flagList().forEach(flag -> flags.put(flag.name(), flag.value()));
+        return flags;
+    }
+
+    /**
+     * Parses etcd's flags like Go's flag package: one or two dashes, with the value after {@code =} or in the next
+     * argument, up to the first non-flag argument. A flag without a value is true.
+     */
+    public List<Flag> flagList() {
+        List<Flag> flags = new ArrayList<>();
         for (int i = 1; isEtcd() && i < argv.size(); i++) {
             String argument = argv.get(i);
             if (!argument.startsWith("-") || argument.equals("-") || argument.equals("--")) {
                 break;
             }
-            String flag = argument.replaceFirst("^--?", "");
-            int separator = flag.indexOf('=');
-            if (separator >= 0) {
-                flags.put(flag.substring(0, separator), flag.substring(separator + 1));
-            } else if (i + 1 < argv.size() && !argv.get(i + 1).startsWith("-")) {
-                // etcd accepts no positional arguments, so this must be the flag's value.
-                flags.put(flag, argv.get(++i));
+            String[] parts = argument.replaceFirst("^--?", "").split("=", 2);
+            if (parts.length == 1 && i + 1 < argv.size() && isValue(parts[0], argv.get(i + 1))) {
+                flags.add(new Flag(parts[0], argv.get(i + 1), argv.subList(i, i + 2)));
+                i++;
             } else {
-                flags.put(flag, "true");
+                flags.add(new Flag(parts[0], parts.length == 1 ? "true" : parts[1], List.of(argument)));
             }
         }
         return flags;
+    }
+
+    /** etcd accepts no positional arguments, so whatever is no flag must be the value of the one before it. */
+    private static boolean isValue(String flag, String nextArgument) {
+        return VALUE_FLAG.matcher(flag).matches()
+                || !FLAG_OR_END.matcher(nextArgument).matches();
     }
 }

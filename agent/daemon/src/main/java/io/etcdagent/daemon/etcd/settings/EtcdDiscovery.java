@@ -24,7 +24,6 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
@@ -90,12 +89,12 @@ public final class EtcdDiscovery {
                     "Set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent, or run: systemctl unmask "
                             + ShellWords.quote(unit.value()));
         }
-        if (service.loadState().equals("not-found") || service.command().isEmpty()) {
+        if (service.loadState().equals("not-found") || service.command().argv().isEmpty()) {
             return unknownMember(
                     unit + " does not exist or has no ExecStart= (" + service.loadState() + ")",
                     "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), unless kubeadm runs it. Then run: /usr/libexec/etcd-agent/etcd-agent-adapt");
         }
-        Reading reading = read(service, deployment);
+        Reading reading = read(service, deployment, service.mainPid());
         Optional<String> proxy = reading.command().proxyCommand();
         if (proxy.isPresent()) {
             return unknownMember(
@@ -130,28 +129,37 @@ public final class EtcdDiscovery {
             return pod(deployment).readNextStart();
         }
         ServiceDefinition service = SystemdUnit.readDefinition(definitions, unit);
-        if (!service.loadState().equals("loaded") || service.command().isEmpty()) {
+        if (!service.loadState().equals("loaded") || service.command().argv().isEmpty()) {
             throw new UnitException(
                     UnitException.Kind.LOAD_FAILED, "systemd cannot start " + unit + " (" + service.loadState() + ")");
         }
-        Reading reading = read(service, deployment);
+        Reading reading = read(service, deployment, service.mainPid());
+        boolean reloadNeeded = (service.reloadNeeded() && !isReloadNeededGlobally())
+                || DropIns.hasUnloaded(
+                        Path.of("/"), unit.value(), reading.sources().unitFiles());
+        Optional<NextStart> whenStopped = reading.runningSettings()
+                .map(running -> toNextStart(service, read(service, deployment, 0), reloadNeeded, Optional.empty()));
+        return toNextStart(service, reading, reloadNeeded, whenStopped);
+    }
+
+    private NextStart toNextStart(
+            ServiceDefinition service, Reading reading, boolean reloadNeeded, Optional<NextStart> whenStopped) {
         return new NextStart(
-                unit.value(),
+                service.unit().value(),
                 reading.command(),
                 reading.settings(),
                 reading.configFile(),
                 reading.runningSettings(),
                 reading.sources(),
                 service.runsAsRoot() ? Optional.empty() : Optional.of(service.user()),
-                (service.reloadNeeded() && !isReloadNeededGlobally())
-                        || DropIns.hasUnloaded(
-                                Path.of("/"), unit.value(), reading.sources().unitFiles()),
+                reloadNeeded,
                 reading.gaps().stream().filter(Gap::fatal).map(Gap::problem).toList(),
                 reading.gaps().stream()
                         .filter(gap -> !gap.fatal())
                         .map(Gap::problem)
                         .toList(),
-                reading.runningSettings().map(running -> proc.resolve(Long.toString(service.mainPid()))));
+                reading.runningSettings().map(running -> proc.resolve(Long.toString(service.mainPid()))),
+                whenStopped);
     }
 
     /**
@@ -171,23 +179,26 @@ public final class EtcdDiscovery {
             EtcdCommand effectiveCommand,
             List<ConfigProblem> runningProblems) {}
 
-    /** Reads the settings, completes them from the last run if they are not certain, and remembers a current run. */
-    private Reading read(ServiceDefinition service, Deployment deployment) {
+    /**
+     * Reads the settings, completes them from the last run if they are not certain, and remembers a current run.
+     *
+     * @param mainPid the unit's process, or 0 to read as if it had none
+     */
+    private Reading read(ServiceDefinition service, Deployment deployment, long mainPid) {
         String unit = service.unit().value();
-        Path directory = workingDirectory(service);
         Optional<LastRun> saved = LastRun.load(deployment.stateDirectory());
         SettingsFiles files = new SettingsFiles(service, saved);
-        EtcdCommand unitCommand = files.readCommand(processEnvironment).unwrap();
-        EtcdCommand declared = unitCommand.withHostCommand(deployment);
-        Optional<ConfigFile> file = files.readConfigFile(declared, directory);
+        Path directory = files.readWorkingDirectory();
+        EtcdCommand unitCommand = files.readCommand(processEnvironment);
+        EtcdCommand command = unitCommand.withHostCommand(deployment);
+        Optional<ConfigFile> file = files.readConfigFile(command, directory);
+
         // Read after the files: if the process is still there, no stop has removed them.
-        Optional<EtcdCommand> process = readRunningCommand(service.mainPid(), unit, declared.environment());
-        // systemctl prints arguments without quotes, so use the running process's arguments to preserve empty
-        // arguments and spaces.
-        EtcdCommand command = process.filter(running -> joinArguments(running).equals(joinArguments(declared)))
-                .map(running ->
-                        new EtcdCommand(running.argv(), declared.origin(), declared.environment(), declared.script()))
-                .orElse(declared);
+        Optional<EtcdCommand> process = readRunningCommand(mainPid, unit, command.environment())
+                .map(found -> found.program().equals(files.firstArgument())
+                        ? found.withProgram(service.command().program())
+                        : found)
+                .filter(EtcdCommand::isEtcd);
         List<Gap> gaps = files.gaps(process.isPresent());
         EtcdSettings next = withGaps(settings(command, directory, file), gaps);
 
@@ -197,13 +208,13 @@ public final class EtcdDiscovery {
         Optional<EtcdSettings> running = process.map(found -> withGaps(
                         settings(found, directory, runningFile),
                         // The unit's environment stands in for one that the agent may not read.
-                        found.environment().equals(declared.environment()) ? gaps : List.of())
+                        found.environment().equals(command.environment()) ? gaps : List.of())
                 .withSources(next));
 
         EtcdSettings effective = running.orElse(next);
         EtcdCommand effectiveCommand = process.orElse(command);
         LastRun known = saved.orElse(LastRun.NONE).of(unitCommand.program());
-        if (service.mainPid() != 0) {
+        if (mainPid != 0) {
             // The process may still have its settings from a file that is gone, as at the beginning of a stop.
             boolean unexplained =
                     running.filter(found -> !found.findChanges(next).isEmpty()).isPresent();
@@ -234,8 +245,8 @@ public final class EtcdDiscovery {
     /** Returns for each flag whether its value was written out, rather than expanded from a variable. */
     private static Map<String, Boolean> findLiteralFlags(
             EtcdCommand command, ServiceDefinition service, Deployment deployment) {
-        List<String> words = Stream.concat(service.command().stream(), deployment.hostCommand().stream())
-                .map(word -> word.replace("\"", ""))
+        List<String> words = Stream.concat(
+                        EtcdCommand.words(service.command().argv()), deployment.hostCommand().stream())
                 .toList();
         Map<String, Boolean> literal = new HashMap<>();
         command.flags()
@@ -246,11 +257,7 @@ public final class EtcdDiscovery {
     }
 
     private static EtcdSettings withGaps(EtcdSettings settings, List<Gap> gaps) {
-        return gaps.isEmpty() ? settings : settings.without(gaps.get(0).file());
-    }
-
-    private static String joinArguments(EtcdCommand command) {
-        return command.argv().stream().filter(argument -> !argument.isEmpty()).collect(Collectors.joining(" "));
+        return gaps.isEmpty() ? settings : settings.without(gaps.get(0).source());
     }
 
     /**
@@ -260,10 +267,6 @@ public final class EtcdDiscovery {
     private boolean isReloadNeededGlobally() throws UnitException {
         return SystemdUnit.readDefinition(definitions, new UnitName("systemd-journald.service"))
                 .reloadNeeded();
-    }
-
-    private static Path workingDirectory(ServiceDefinition service) {
-        return Path.of(service.workingDirectory().startsWith("/") ? service.workingDirectory() : "/");
     }
 
     private static DiscoveryResult unknownMember(String message, String remedy) {
@@ -297,8 +300,7 @@ public final class EtcdDiscovery {
         Optional<Map<String, SourcedValue<String>>> environment =
                 readProcFile(proc, pid, "environ").map(assignments -> EtcdCommand.environment(assignments, origin));
         return readProcFile(proc, pid, "cmdline")
-                .map(argv -> new EtcdCommand(argv, origin, environment.orElse(unitEnvironment), false))
-                .filter(EtcdCommand::isEtcd);
+                .map(argv -> new EtcdCommand(argv, origin, environment.orElse(unitEnvironment), false));
     }
 
     /** Reads a NUL-separated file of a process. Returns empty if it has no entries or is not readable. */
@@ -349,7 +351,9 @@ public final class EtcdDiscovery {
         }
         EtcdSettings settings =
                 commandSettings.replaceWith(file.map(ConfigFile::settings).orElse(Map.of()), "in " + name.value());
-        return file.isPresent() ? settings : settings.without(directory.resolve(name.value()));
+        return file.isPresent()
+                ? settings
+                : settings.without(directory.resolve(name.value()).toString());
     }
 
     static Optional<ConfigFile> readConfigFile(

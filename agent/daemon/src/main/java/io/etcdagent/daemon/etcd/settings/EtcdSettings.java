@@ -24,7 +24,8 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * etcd's settings by flag name, each with its source. An empty value is treated as unset, so etcd's default applies.
- * Only the name can be empty, by a flag or in a config file. A value that may appear in messages has no overrun; see {@link Redaction}.
+ * Only the name can be empty, by a flag or in a config file. A value that may appear in messages has no overrun; see
+ * {@link Redaction}.
  */
 public final class EtcdSettings {
 
@@ -44,9 +45,6 @@ public final class EtcdSettings {
     /** Maps each setting with advertised URLs to its listeners. */
     private static final Map<String, String> LISTENERS =
             Map.of("advertise-client-urls", "listen-client-urls", "initial-advertise-peer-urls", "listen-peer-urls");
-
-    /** The one variable that is no flag, and that etcd also reads if it has a config file (etcdmain/etcd.go). */
-    private static final String UNSUPPORTED_ARCH = "unsupported-arch";
 
     /**
      * Matches the settings that are known not to be secret. Any other variable in etcd's environment file may contain a
@@ -86,7 +84,7 @@ public final class EtcdSettings {
 
     private final boolean wrapped;
 
-    /** The wrapper or the file that may pass settings which the agent cannot read, or null if there is none. */
+    /** The wrapper, file or variable that may pass settings which the agent cannot read, or null if there is none. */
     private final @Nullable String unknownSource;
 
     private final Source source;
@@ -148,9 +146,8 @@ public final class EtcdSettings {
      * file (etcdmain/config.go).
      */
     EtcdSettings replaceWith(Map<String, String> content, String origin) {
-        Map<String, SourcedValue<String>> result = withOrigin(content, origin);
-        get(UNSUPPORTED_ARCH).ifPresent(architecture -> result.put(UNSUPPORTED_ARCH, architecture));
-        return new EtcdSettings(result, workingDirectory, wrapped, unknownSource, Source.CONFIG_FILE);
+        return new EtcdSettings(
+                withOrigin(content, origin), workingDirectory, wrapped, unknownSource, Source.CONFIG_FILE);
     }
 
     private static Map<String, SourcedValue<String>> withOrigin(Map<String, String> content, String origin) {
@@ -159,11 +156,11 @@ public final class EtcdSettings {
         return result;
     }
 
-    /** Returns a copy in which nothing is certain, because a file that could not be read may set or override it. */
-    EtcdSettings without(Path file) {
+    /** Returns a copy in which nothing is certain, because a file or a variable that could not be read may override it. */
+    EtcdSettings without(String unreadSource) {
         Map<String, SourcedValue<String>> result = new LinkedHashMap<>(values);
         result.replaceAll((name, setting) -> new SourcedValue<>(setting.value(), setting.source(), false));
-        return new EtcdSettings(result, workingDirectory, wrapped, file.toString(), source);
+        return new EtcdSettings(result, workingDirectory, wrapped, unreadSource, source);
     }
 
     /** Returns a copy in which the files and directories have other paths, as they do outside a container. */

@@ -22,6 +22,7 @@ import java.util.Optional;
  * @param errors the problems that will prevent the start, such as a missing environment file
  * @param unreadableFiles the settings files that etcd will get, but that the agent may not read or that do not exist yet
  * @param process the directory of the running etcd in proc(5), if it is the main process of a unit
+ * @param whenStopped what this will be once the running etcd has been stopped; empty unless it is a unit's process
  */
 public record NextStart(
         String unit,
@@ -34,7 +35,36 @@ public record NextStart(
         boolean reloadNeeded,
         List<ConfigProblem> errors,
         List<ConfigProblem> unreadableFiles,
-        Optional<Path> process) {
+        Optional<Path> process,
+        Optional<NextStart> whenStopped) {
+
+    /** Creates a start that looks the same with and without a process. */
+    public NextStart(
+            String unit,
+            EtcdCommand command,
+            EtcdSettings settings,
+            Optional<ConfigFile> configFile,
+            Optional<EtcdSettings> runningSettings,
+            Sources sources,
+            Optional<String> user,
+            boolean reloadNeeded,
+            List<ConfigProblem> errors,
+            List<ConfigProblem> unreadableFiles,
+            Optional<Path> process) {
+        this(
+                unit,
+                command,
+                settings,
+                configFile,
+                runningSettings,
+                sources,
+                user,
+                reloadNeeded,
+                errors,
+                unreadableFiles,
+                process,
+                Optional.empty());
+    }
 
     /**
      * The files that define how etcd starts.
@@ -112,7 +142,7 @@ public record NextStart(
     /** Returns the scripts on the command line of a wrapper. */
     public List<Path> wrapperScripts() {
         return sources.wrapper().stream()
-                .flatMap(wrapper -> wrapper.argv().stream())
+                .flatMap(wrapper -> EtcdCommand.words(wrapper.argv()))
                 .map(settings.workingDirectory()::resolve)
                 .filter(file -> Files.isRegularFile(file) && EtcdCommand.isScript(file))
                 .toList();

@@ -4,8 +4,10 @@ import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.ServiceDefinition.EnvironmentFileEntry;
+import io.etcdagent.systemd.ServiceDefinition.ExecCommand;
+import io.etcdagent.systemd.ServiceDefinition.WorkingDirectory;
 import java.io.IOException;
-import java.nio.file.DirectoryStream;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -15,6 +17,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.stream.Stream;
 
 /**
  * One reading of the environment files and the config file of a unit. It tells a file that etcd's next start will lack
@@ -26,11 +29,17 @@ final class SettingsFiles {
     private static final List<String> VOLATILE_DIRECTORIES = List.of("/run", "/var/run", "/dev/shm");
 
     /**
-     * A file whose settings could not be read.
+     * A source whose settings could not be read.
      *
+     * @param source a file or a variable, for messages
      * @param fatal whether it will prevent the start. Otherwise etcd will get settings that the agent does not know
      */
-    record Gap(Path file, boolean fatal, ConfigProblem problem) {}
+    record Gap(String source, boolean fatal, ConfigProblem problem) {
+
+        Gap(Path file, boolean fatal, ConfigProblem problem) {
+            this(file.toString(), fatal, problem);
+        }
+    }
 
     /**
      * A file that does not exist.
@@ -46,6 +55,7 @@ final class SettingsFiles {
     private final Set<String> overridden = new TreeSet<>();
     private final List<MissingFile> missing = new ArrayList<>();
     private final List<Gap> unreadable = new ArrayList<>();
+    private String firstArgument = "";
 
     SettingsFiles(ServiceDefinition service, Optional<LastRun> lastRun) {
         this.service = service;
@@ -53,15 +63,77 @@ final class SettingsFiles {
     }
 
     /**
-     * Builds the command and environment of the unit's next start.
+     * Builds the command and environment of the unit's next start, without the programs that merely launch etcd.
      *
      * @param processEnvironment see {@link EnvironmentFile#read(Path, Map)}
      */
     EtcdCommand readCommand(Map<String, String> processEnvironment) {
+        UnitVariables variables = new UnitVariables(
+                service.systemVariables(), readAssignments(processEnvironment), service.unsetEnvironment());
+        ExecCommand command = service.command();
+        List<String> argv = command.expandsVariables() ? variables.expand(command.argv()) : command.argv();
+        firstArgument = argv.stream().findFirst().orElse("");
+        for (String name : variables.usedUnknown()) {
+            unreadable.add(unknown(
+                    "$" + name,
+                    service.unit() + " uses the variable " + name + ", whose value only systemd knows",
+                    "Write the value into the unit"));
+        }
+        return EtcdCommand.of(
+                        Stream.concat(
+                                        Stream.of(findProgram(command)),
+                                        argv.stream().skip(1))
+                                .toList(),
+                        "in ExecStart of " + service.unit(),
+                        variables.environment())
+                .unwrap(variables::find);
+    }
+
+    /** Returns the name under which the command appears in the list of processes. It need not be that of its program. */
+    String firstArgument() {
+        return firstArgument;
+    }
+
+    private static String findProgram(ExecCommand command) {
+        return command.searchPath().stream()
+                .map(directory -> Path.of(directory).resolve(command.program()))
+                .filter(Files::isExecutable)
+                .map(Path::toString)
+                .findFirst()
+                .orElse(command.program());
+    }
+
+    private static Gap unknown(String source, String message, String remedy) {
+        return new Gap(source, false, ConfigProblem.blocking(message, remedy));
+    }
+
+    /** Returns the directory in which the next start will run. */
+    Path readWorkingDirectory() {
+        WorkingDirectory directory = service.workingDirectory().orElse(null);
+        if (directory == null) {
+            unreadable.add(unknown(
+                    "WorkingDirectory=~",
+                    "Cannot look up the home directory in which " + service.unit() + " runs",
+                    "Write its path into the unit"));
+            return Path.of("/");
+        }
+        Path path = Path.of(directory.path());
+        return directory.optional() && Files.notExists(path) && !mayBeCreatedAtStart(path) ? Path.of("/") : path;
+    }
+
+    private boolean mayBeCreatedAtStart(Path directory) {
+        return service.preparesStart()
+                || service.systemVariables().known().entrySet().stream()
+                        .filter(variable -> variable.getKey().endsWith("_DIRECTORY"))
+                        .flatMap(variable -> Stream.of(variable.getValue().split(":", -1)))
+                        .anyMatch(created -> Path.of(created).startsWith(directory));
+    }
+
+    private Map<String, SourcedValue<String>> readAssignments(Map<String, String> processEnvironment) {
         Map<String, SourcedValue<String>> environment =
                 EtcdCommand.environment(service.environment(), "in Environment= of " + service.unit());
         for (EnvironmentFileEntry entry : service.environmentFiles()) {
-            boolean optional = entry.optional() || isGlob(entry);
+            boolean optional = entry.optional() || Glob.isPattern(entry.path());
             for (Path file : resolve(entry)) {
                 if (!optional || !Files.notExists(file)) {
                     environmentFiles.add(file);
@@ -72,26 +144,20 @@ final class SettingsFiles {
                     EtcdDiscovery.putVariables(environment, file, content);
                     existing.add(file.toString());
                 } catch (NoSuchFileException e) {
-                    ConfigProblem error = ConfigProblem.blocking(
-                            "The environment file " + file + " of " + service.unit() + " does not exist");
-                    missing.add(new MissingFile(file, optional ? Optional.empty() : Optional.of(error)));
+                    missing.add(new MissingFile(file, optional ? Optional.empty() : Optional.of(doesNotExist(file))));
                 } catch (IOException e) {
                     existing.add(file.toString());
                     noteOverridden(environment, environment.keySet());
-                    unreadable.add(new Gap(file, false, describe(file, e)));
+                    boolean fatal = e instanceof EnvironmentFile.RejectedException && !entry.optional();
+                    unreadable.add(new Gap(file, fatal, describe(file, e)));
                 }
             }
         }
-        // UnsetEnvironment= may contain NAME=VALUE, which removes the variable only if it has that value
-        // (systemd.exec(5)).
-        environment
-                .entrySet()
-                .removeIf(variable -> service.unsetEnvironment().contains(variable.getKey())
-                        || service.unsetEnvironment()
-                                .contains(variable.getKey() + "="
-                                        + variable.getValue().value()));
-        List<String> argv = EtcdCommand.expand(service.command(), environment);
-        return EtcdCommand.of(argv, "in ExecStart of " + service.unit(), environment);
+        return environment;
+    }
+
+    private ConfigProblem doesNotExist(Path file) {
+        return ConfigProblem.blocking("The environment file " + file + " of " + service.unit() + " does not exist");
     }
 
     private void noteOverridden(Map<String, SourcedValue<String>> environment, Set<String> names) {
@@ -107,30 +173,30 @@ final class SettingsFiles {
         return List.copyOf(overridden);
     }
 
-    private static boolean isGlob(EnvironmentFileEntry entry) {
-        return entry.path().matches(".*[*?\\[].*");
-    }
-
     /** Returns the entry's files. A glob expands to those that match it now or did at the last run, sorted by name. */
     private List<Path> resolve(EnvironmentFileEntry entry) {
         Path path = Path.of(entry.path());
-        Path directory = path.getParent();
-        if (!isGlob(entry) || directory == null) {
+        if (!Glob.isPattern(entry.path())) {
             return List.of(path);
         }
+        Glob glob = new Glob(path);
         Set<Path> files = new TreeSet<>();
         lastRun.stream()
                 .flatMap(run -> run.files().stream())
                 .map(Path::of)
-                .filter(path.getFileSystem().getPathMatcher("glob:" + path)::matches)
+                .filter(glob::matches)
                 .forEach(files::add);
-        try (DirectoryStream<Path> matches = Files.newDirectoryStream(directory, String.valueOf(path.getFileName()))) {
-            matches.forEach(files::add);
-        } catch (NoSuchFileException ignored) {
-            // A RuntimeDirectory= exists only while its unit runs.
+        try {
+            List<Path> matches = glob.expand();
+            if (matches.isEmpty() && !entry.optional() && !service.preparesStart()) {
+                environmentFiles.add(path);
+                missing.add(new MissingFile(path, Optional.of(doesNotExist(path))));
+            }
+            files.addAll(matches);
         } catch (IOException e) {
+            Path subject = e instanceof FileSystemException failure ? Path.of(failure.getFile()) : path;
             environmentFiles.add(path);
-            unreadable.add(new Gap(path, false, describe(directory, e)));
+            unreadable.add(new Gap(path, false, describe(subject, e)));
         }
         return List.copyOf(files);
     }

@@ -175,6 +175,21 @@ final class HostRows extends Rows {
                 Step.here("To stop the restart loop, which could bootstrap an empty cluster", Control.STOP));
     }
 
+    /** Adds where etcd's log is, if etcd has failed and the agent has found nothing in that file, or may not read it. */
+    Plan withLogFile(Plan plan) {
+        boolean failed = gates.observation()
+                .unitMatches(unit -> unit.activeState() == UnitState.ActiveState.FAILED || unit.isAutoRestarting());
+        boolean shown = plan.steps().stream().anyMatch(step -> step.actions().contains(Control.LOG));
+        return failed
+                        && !shown
+                        && state.examined()
+                        && state.logLine().isEmpty()
+                        && state.host().node().spelling().logsToFile()
+                ? plan.or(Step.here("etcd's log is in a file, which may have the cause. To read it", Control.LOG)
+                        .optional())
+                : plan;
+    }
+
     Plan examine() {
         return Plan.of(RepairAction.DIAGNOSE, Step.FIND_CAUSE.withPurpose("To see what to do"));
     }

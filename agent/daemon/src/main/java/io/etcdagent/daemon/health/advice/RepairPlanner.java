@@ -136,7 +136,7 @@ public final class RepairPlanner {
 
     /** Returns the plan, which has no steps if there is nothing to do. */
     public static Plan plan(Assessment state, GatePreview gates) {
-        Plan plan = choosePlan(state, gates);
+        Plan plan = new HostRows(state, gates).withLogFile(choosePlan(state, gates));
         return state.host().node().spelling().supervisor() == Supervisor.KUBELET
                 ? KubeadmPlanner.adapt(plan, state, gates.observation().unit())
                 : plan;

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.StartFailure;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitOutput;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.systemd.LineTail;
@@ -79,7 +80,10 @@ public record EvidenceCollector(
         }
         UnitState unitState = observation.unit().orElse(null);
         boolean etcdDown = unitState != null && unitState.mainPid() == 0;
-        EtcdLog log = readLog(observation, member.flatMap(LocalMember::logFile), skippedChecks);
+        EtcdLog log = readLog(
+                observation,
+                member.flatMap(LocalMember::logFile).or(() -> findOutputFile(skippedChecks)),
+                skippedChecks);
         InvocationLog invocation = log.relevantInvocation();
         Optional<FileChange> change = etcdDown && !invocation.lines().isEmpty()
                 ? findChangeAfterExit(invocation, observation.unit().orElseThrow(), member, skippedChecks)
@@ -159,7 +163,28 @@ public record EvidenceCollector(
         return Stream.concat(member.certificateFiles().stream(), keys).toList();
     }
 
-    /** Reads the journal and, if etcd logs to a file ({@code --log-outputs}), that file. */
+    /** Returns the file to which the unit has sent the output of its latest start, or notes where else to look. */
+    private Optional<Path> findOutputFile(List<String> skippedChecks) {
+        try {
+            UnitOutput output = unit.output().orElse(null);
+            if (output == null) {
+                return Optional.empty();
+            }
+            Optional<Path> readable = output.file().filter(file -> output.ordered());
+            if (readable.isEmpty()) {
+                skippedChecks.add(
+                        "Cannot read etcd's log, because " + unit.name() + " has " + output.description() + ".");
+            }
+            return readable.filter(file -> FileChange.latest(List.of(file))
+                    .filter(change -> change.time().isBefore(output.since()))
+                    .isEmpty());
+        } catch (UnitException e) {
+            // The skipped checks already say that the unit cannot be read.
+            return Optional.empty();
+        }
+    }
+
+    /** Reads the journal and, if etcd logs to a file, that file. */
     private EtcdLog readLog(HealthObservation observation, Optional<Path> logFile, List<String> skippedChecks) {
         List<LogLine> current = new ArrayList<>();
         List<LogLine> previous = List.of();

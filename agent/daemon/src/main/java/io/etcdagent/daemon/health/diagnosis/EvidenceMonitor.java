@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitOutput;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Loop;
 import io.etcdagent.daemon.host.time.Time;
@@ -163,7 +164,11 @@ public final class EvidenceMonitor implements AutoCloseable {
     }
 
     private List<Entry> readLog(UnitState state, Duration period) throws UnitException, IOException {
-        Path file = identity.settings().flatMap(LocalMember::logFile).orElse(null);
+        Optional<Path> outputFile = unit.output().flatMap(UnitOutput::file);
+        Path file = identity.settings()
+                .flatMap(LocalMember::logFile)
+                .or(() -> outputFile)
+                .orElse(null);
         if (file == null) {
             return state.invocationId().isEmpty()
                     ? List.of()

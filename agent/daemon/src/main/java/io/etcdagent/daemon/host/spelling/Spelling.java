@@ -24,6 +24,11 @@ public interface Spelling {
 
     NextStep spell(Step step);
 
+    /** Returns whether etcd's output was last known to go to a file instead of the supervisor's log. */
+    default boolean logsToFile() {
+        return false;
+    }
+
     default List<NextStep> spell(List<Step> steps) {
         return steps.stream().map(this::spell).toList();
     }

@@ -10,15 +10,39 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /**
  * Spells steps for an etcd that runs as a systemd service.
  *
  * @param unit the name of the service, unquoted
+ * @param log where etcd's output was last known to go. It must not block
  */
-public record UnitSpelling(String unit) implements Spelling {
+public record UnitSpelling(String unit, Supplier<LogPlace> log) implements Spelling {
+
+    /**
+     * Where a unit's output can be read.
+     *
+     * @param file present if it goes there instead of the journal
+     * @param namespace the journal of {@code LogNamespace=}, or an empty string for the default one
+     */
+    public record LogPlace(Optional<Path> file, String namespace) {
+
+        public static final LogPlace JOURNAL = new LogPlace(Optional.empty(), "");
+    }
+
+    public UnitSpelling(String unit) {
+        this(unit, () -> LogPlace.JOURNAL);
+    }
+
+    @Override
+    public boolean logsToFile() {
+        return log.get().file().isPresent();
+    }
 
     @Override
     public Supervisor supervisor() {
@@ -49,11 +73,22 @@ public record UnitSpelling(String unit) implements Spelling {
             return line(control);
         }
         if (action instanceof SearchLog search) {
+            String pattern = ShellWords.quote(search.pattern());
             // With -n, older versions of journalctl search only the last lines of the log.
-            return "journalctl -u " + ShellWords.quote(unit) + " --since -1d -g " + ShellWords.quote(search.pattern())
+            return log.get()
+                            .file()
+                            .map(file -> "grep -iE " + pattern + " " + ShellWords.quote(file))
+                            .orElse(journalctl() + " --since -1d -g " + pattern)
                     + " | tail -n 20";
         }
         return action instanceof Etcdctl etcdctl ? etcdctl.line("etcdctl") : ((Action.Fixed) action).line();
+    }
+
+    /** With the plus sign, systemd's own messages about the unit are included. */
+    private String journalctl() {
+        String namespace = log.get().namespace();
+        return "journalctl " + (namespace.isEmpty() ? "" : ShellWords.quote("--namespace=+" + namespace) + " ") + "-u "
+                + ShellWords.quote(unit);
     }
 
     private String line(Control control) {
@@ -69,7 +104,11 @@ public record UnitSpelling(String unit) implements Spelling {
             case DISABLE -> "systemctl disable --now " + name;
             case UNMASK -> "systemctl unmask " + name;
             case STATUS, MEMORY_LIMIT -> "systemctl status " + name;
-            case LOG -> "journalctl -u " + name + " -n 50";
+            case LOG ->
+                log.get()
+                        .file()
+                        .map(file -> "tail -n 50 " + ShellWords.quote(file))
+                        .orElse(journalctl() + " -n 50");
             case SETTINGS -> "systemctl cat " + name;
             case CPU_LIMIT -> "systemctl show -p CPUQuotaPerSecUSec " + name;
         };

@@ -13,7 +13,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Remembers the definition of a running service, so that no process is started to learn that it has not changed. The
- * definition of a service that is down is never remembered, so the check before a start always asks systemd.
+ * definition of a service that is down is never remembered, and neither is the one by which a start is judged.
  * Thread-safe.
  */
 public final class DefinitionCache implements ServiceDefinition.Reader {

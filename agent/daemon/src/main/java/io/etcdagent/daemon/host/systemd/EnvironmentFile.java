@@ -2,7 +2,9 @@ package io.etcdagent.daemon.host.systemd;
 
 import io.etcdagent.datadir.files.SafeFiles;
 import java.io.IOException;
+import java.io.InputStream;
 import java.nio.charset.CharacterCodingException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.AccessDeniedException;
 import java.nio.file.Path;
 import java.util.Collections;
@@ -29,6 +31,18 @@ public final class EnvironmentFile {
     private static final String BLANKS = " \t";
     private static final String LINE_ENDS = "\r\n";
 
+    private static final int MAX_BYTES = 1 << 20;
+
+    /** Thrown for a file that systemd does not load either. */
+    public static final class RejectedException extends IOException {
+
+        private static final long serialVersionUID = 1;
+
+        RejectedException(String message) {
+            super(message);
+        }
+    }
+
     private final Path file;
     private final String content;
     private final boolean continueComments;
@@ -46,11 +60,16 @@ public final class EnvironmentFile {
      * @throws IOException if the file is unreadable or malformed; the message includes the file and line
      */
     public static Map<String, String> read(Path file) throws IOException {
+        // Like systemd, split the bytes first, and decode only the names and values: a comment may have any encoding.
         String content;
-        try {
-            content = SafeFiles.readString(file);
-        } catch (CharacterCodingException e) {
-            throw new IOException(file + " is not UTF-8", e);
+        try (InputStream input = SafeFiles.newInputStream(file)) {
+            content = new String(input.readNBytes(MAX_BYTES + 1), StandardCharsets.ISO_8859_1);
+        }
+        if (content.length() > MAX_BYTES) {
+            throw new IOException(file + " is larger than 1 MiB");
+        }
+        if (content.indexOf(0) >= 0) {
+            throw new RejectedException(file + " has NUL bytes, as UTF-16 does, so systemd loads none of it");
         }
         Map<String, String> variables = new EnvironmentFile(file, content, false).parse();
         Map<String, String> beforeSystemd254 = new EnvironmentFile(file, content, true).parse();
@@ -102,7 +121,7 @@ public final class EnvironmentFile {
             }
             String prefix = exportPrefix(file);
             Map<String, String> exported = new LinkedHashMap<>(Map.of(prefix, ""));
-            read(file).forEach((name, value) -> exported.put(prefix + name, value.replace("\0", "")));
+            read(file).forEach((name, value) -> exported.put(prefix + name, value));
             return exported;
         } catch (IOException e) {
             // The child reports the error when it reads the file.
@@ -125,10 +144,10 @@ public final class EnvironmentFile {
                 while (!isAtLineEnd() && !isAtAnyOf("=")) {
                     position++;
                 }
-                String name = content.substring(start, position).strip();
+                String name = content.substring(start, position).replaceFirst("[ \t]+$", "");
                 if (consume('=')) {
-                    String value = readValue();
-                    if (NAME_PATTERN.matcher(name).matches()) {
+                    String value = decode(readValue(), start);
+                    if (NAME_PATTERN.matcher(decode(name, start)).matches()) {
                         variables.put(name, value);
                     }
                 }
@@ -136,6 +155,21 @@ public final class EnvironmentFile {
             skip(BLANKS + LINE_ENDS);
         }
         return Collections.unmodifiableMap(variables);
+    }
+
+    private String decode(String bytes, int start) throws RejectedException {
+        try {
+            return StandardCharsets.UTF_8
+                    .newDecoder()
+                    .decode(StandardCharsets.ISO_8859_1.encode(bytes))
+                    .toString();
+        } catch (CharacterCodingException e) {
+            throw new RejectedException(describeLine(start) + " is not UTF-8, so systemd loads none of the file");
+        }
+    }
+
+    private String describeLine(int offset) {
+        return file + ", line " + content.substring(0, offset + 1).lines().count();
     }
 
     private void skipComment() {
@@ -182,8 +216,7 @@ public final class EnvironmentFile {
 
     private char nextInQuotes(int quoteStart) throws IOException {
         if (position >= content.length()) {
-            long line = content.substring(0, quoteStart + 1).lines().count();
-            throw new IOException(file + ", line " + line + ": unterminated quote");
+            throw new IOException(describeLine(quoteStart) + ": unterminated quote");
         }
         return content.charAt(position++);
     }

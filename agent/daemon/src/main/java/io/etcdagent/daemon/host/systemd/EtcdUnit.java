@@ -68,6 +68,11 @@ public interface EtcdUnit {
         return List.of();
     }
 
+    /** Returns where etcd's output goes, unless that is the journal, which the other methods read. */
+    default Optional<UnitOutput> output() throws UnitException {
+        return Optional.empty();
+    }
+
     /** Returns why the service manager has not run etcd, for a state in which it has no process. */
     default StartFailure startFailure(UnitState state) throws UnitException {
         return StartFailure.NONE;

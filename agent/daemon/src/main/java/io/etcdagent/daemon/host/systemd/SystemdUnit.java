@@ -3,6 +3,7 @@ package io.etcdagent.daemon.host.systemd;
 import io.etcdagent.daemon.host.files.Fingerprint;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
+import io.etcdagent.daemon.host.systemd.EtcdUnit.Dependent;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.ShellWords;
@@ -84,10 +85,12 @@ public final class SystemdUnit implements EtcdUnit {
     private record Enablement(List<Fingerprint> inputs, boolean mayStartAtBoot) {}
 
     private final UnitName unit;
+    private final ServiceDefinition.Reader definitions;
     private final Systemctl systemctl;
     private final Journalctl journalctl;
     private final Path controlGroups;
     private final RescueTimer rescueTimer;
+    private volatile UnitSpelling.LogPlace logPlace = UnitSpelling.LogPlace.JOURNAL;
     private volatile Enablement enablement = new Enablement(List.of(), true);
 
     /**
@@ -96,12 +99,25 @@ public final class SystemdUnit implements EtcdUnit {
      * @param unit the service that runs etcd
      * @param timer the rescue timer for that service
      */
-    public SystemdUnit(UnitName unit, UnitName timer) {
-        this(unit, timer, new Systemctl(), new Journalctl(JOURNAL_TIMEOUT), ServiceProperties.CONTROL_GROUPS);
+    public SystemdUnit(UnitName unit, UnitName timer, ServiceDefinition.Reader definitions) {
+        this(
+                unit,
+                timer,
+                definitions,
+                new Systemctl(),
+                new Journalctl(JOURNAL_TIMEOUT),
+                ServiceProperties.CONTROL_GROUPS);
     }
 
-    SystemdUnit(UnitName unit, UnitName timer, Systemctl systemctl, Journalctl journalctl, Path controlGroups) {
+    SystemdUnit(
+            UnitName unit,
+            UnitName timer,
+            ServiceDefinition.Reader definitions,
+            Systemctl systemctl,
+            Journalctl journalctl,
+            Path controlGroups) {
         this.unit = unit;
+        this.definitions = definitions;
         this.systemctl = systemctl;
         this.journalctl = journalctl;
         this.controlGroups = controlGroups;
@@ -115,7 +131,7 @@ public final class SystemdUnit implements EtcdUnit {
 
     @Override
     public Spelling spelling() {
-        return new UnitSpelling(unit.value());
+        return new UnitSpelling(unit.value(), () -> logPlace);
     }
 
     @Override
@@ -396,6 +412,15 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     @Override
+    public Optional<UnitOutput> output() throws UnitException {
+        ServiceDefinition service = readDefinition(definitions, unit);
+        Optional<UnitOutput> output = UnitOutput.of(service);
+        logPlace = new UnitSpelling.LogPlace(
+                output.flatMap(UnitOutput::file), service.output().namespace());
+        return output;
+    }
+
+    @Override
     public StartFailure startFailure(UnitState state) throws UnitException {
         Map<String, List<String>> commands =
                 ask(() -> systemctl.showAll(unit, List.of("ExecStartPre", "ExecStartPost")));
@@ -466,11 +491,15 @@ public final class SystemdUnit implements EtcdUnit {
     /** {@inheritDoc} Includes every file named on the command line, such as a config file. */
     @Override
     public List<Path> settingsFiles() throws UnitException {
-        ServiceDefinition service = readDefinition(systemctl::definition, unit);
+        ServiceDefinition service = readDefinition(definitions, unit);
         return Stream.of(
                         service.unitFiles().stream(),
                         service.environmentFiles().stream().map(ServiceDefinition.EnvironmentFileEntry::path),
-                        Stream.concat(service.command().stream(), service.environment().stream())
+                        Stream.concat(
+                                        service.command().argv().stream()
+                                                .flatMap(argument -> Stream.concat(
+                                                        Stream.of(argument), Stream.of(argument.split(" ", -1)))),
+                                        service.environment().stream())
                                 .map(argument -> argument.substring(argument.indexOf('=') + 1)))
                 .flatMap(names -> names)
                 .filter(name -> name.startsWith("/"))

@@ -52,7 +52,7 @@ final class EtcdValidator {
     private static final String UNCREATABLE_DIRECTORY = "/proc/etcd-agent-preflight";
 
     private static final Pattern UNRECOGNIZED = Pattern.compile("unrecognized environment variable.*?(ETCD_\\w+)=");
-    private static final Pattern FLAG = Pattern.compile("--?([^=]+)(=.*)?", Pattern.DOTALL);
+
     private static final Pattern LISTEN_URL = Pattern.compile("(https?://[^/]*):\\d+/?");
 
     /** The settings left out, because etcd would look up peers, use the member's files or change the log format. */
@@ -251,16 +251,15 @@ final class EtcdValidator {
                 variables.put(variable, value);
             }
         });
-        boolean skipValue = false;
-        for (String argument : command.argv().subList(1, command.argv().size())) {
-            Matcher flag = FLAG.matcher(argument);
-            boolean replaced = flag.matches()
-                    && (overrides.containsKey(flag.group(1)) || OMITTED_SETTINGS.contains(flag.group(1)));
-            if (!replaced && (!skipValue || argument.startsWith("-"))) {
-                arguments.add(argument);
+        int parsed = 1;
+        for (EtcdCommand.Flag flag : command.flagList()) {
+            if (!overrides.containsKey(flag.name()) && !OMITTED_SETTINGS.contains(flag.name())) {
+                arguments.addAll(flag.arguments());
             }
-            skipValue = replaced && flag.group(2) == null;
+            parsed += flag.arguments().size();
         }
+        // etcd rejects whatever follows its flags.
+        arguments.addAll(command.argv().subList(parsed, command.argv().size()));
         return run(nextStart, deadline, arguments, variables);
     }
 

@@ -141,6 +141,9 @@ public final class HostPreflight implements Preflight {
                 findings.addAll(certificateCheck.check(nextStart.settings(), time.now()));
             }
             findings.addAll(validation);
+            if (findings.stream().noneMatch(PreflightFinding::blocksStart)) {
+                nextStart.whenStopped().ifPresent(stopped -> findings.addAll(checkWhenStopped(stopped, cluster)));
+            }
         } catch (UnitException e) {
             List<Step> remedy = List.of(Step.here("To see what the agent can read", ControlAgent.CHECK_CONFIG));
             findings.add(
@@ -158,6 +161,18 @@ public final class HostPreflight implements Preflight {
         }
         findings.addAll(checkCluster(cluster));
         return new PreflightReport(findings, peerSettings, Optional.ofNullable(pod));
+    }
+
+    /**
+     * Returns what would keep the agent from starting etcd after a stop. The running process answers questions that the
+     * files alone may answer differently, and a stop must not rely on it.
+     */
+    private List<PreflightFinding> checkWhenStopped(NextStart stopped, ClusterView cluster) {
+        // The data of a wrapper is looked for where it has just been found.
+        List<PreflightFinding> ofData = stopped.command().isEtcd() ? dataCheck.check(stopped, cluster) : List.of();
+        return Stream.concat(ForceNewClusterCheck.check(stopped).stream(), ofData.stream())
+                .filter(PreflightFinding::blocksStart)
+                .toList();
     }
 
     private static long sizeOf(Path file) {

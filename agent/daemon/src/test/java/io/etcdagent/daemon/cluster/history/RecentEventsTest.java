@@ -12,6 +12,7 @@ import io.etcdagent.daemon.host.systemd.SystemdUnit;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.systemd.Busctl;
 import io.etcdagent.systemd.UnitName;
 import java.time.Duration;
 import java.util.List;
@@ -24,7 +25,7 @@ class RecentEventsTest {
 
     /** The unit is asked only if an exit was missed, which these tests avoid. */
     private final RecentEvents events =
-            new RecentEvents(new SystemdUnit(new UnitName("etcd.service"), new UnitName("rescue.timer")));
+            new RecentEvents(new SystemdUnit(new UnitName("etcd.service"), new UnitName("rescue.timer"), new Busctl()));
 
     private long seconds;
 

@@ -2,8 +2,10 @@ package io.etcdagent.daemon.etcd.settings;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.systemd.SystemVariables;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -53,11 +55,11 @@ class EtcdCommandTest {
                         "--other=",
                         "x$HOST",
                         "$HOST"),
-                EtcdCommand.expand(
-                        List.of(("/usr/bin/etcd $ARGS $EMPTY $NOT_SET --advertise-client-urls=http://${HOST}:2379"
-                                        + " --token=$$HOST --other=${NOT_SET} x$HOST ${D}")
-                                .split(" ", -1)),
-                        variables));
+                new UnitVariables(new SystemVariables(Map.of(), Set.of()), variables, List.of())
+                        .expand(List.of(
+                                ("/usr/bin/etcd $ARGS $EMPTY $NOT_SET --advertise-client-urls=http://${HOST}:2379"
+                                                + " --token=$$HOST --other=${NOT_SET} x$HOST ${D}")
+                                        .split(" ", -1))));
     }
 
     @ParameterizedTest

@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
-import io.etcdagent.systemd.Systemctl;
+import io.etcdagent.daemon.host.systemd.TestUnit;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.TestCertificates;
 import io.etcdagent.testkit.TestCertificates.IssuedCertificate;
@@ -15,9 +15,6 @@ import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -27,19 +24,20 @@ import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
-/** Uses real files and a fake systemctl that mimics the output of systemd 252. */
+/** Uses real files and a stand-in for systemd. The host suite {@code units} has the real one as its judge. */
 class EtcdDiscoveryTest {
 
     @TempDir
     private Path directory;
+
+    private final TestUnit unit = new TestUnit();
 
     private Deployment etcd() {
         return new Deployment(Optional.of(new UnitName("etcd.service")), List.of(), directory);
     }
 
     private EtcdDiscovery discovery(Path proc) {
-        Systemctl systemctl = new Systemctl(directory.resolve("systemctl").toString(), Duration.ofSeconds(30));
-        return new EtcdDiscovery(systemctl::definition, proc, Map.of());
+        return new EtcdDiscovery(unit, proc, Map.of());
     }
 
     private DiscoveryResult discover() {
@@ -50,27 +48,19 @@ class EtcdDiscoveryTest {
         return discover().member().orElseThrow();
     }
 
-    private void writeSystemctl(String script) throws IOException {
-        Path program = Files.writeString(directory.resolve("systemctl"), "#!/bin/sh\n" + script);
-        Files.setPosixFilePermissions(program, PosixFilePermissions.fromString("rwxr-xr-x"));
-    }
-
-    /** Defines a unit with one optional and one required environment file. */
-    private void writeUnit(String command, long pid, String environment) throws IOException {
-        Files.writeString(directory.resolve("show"), """
+    /** Defines a unit with an optional environment file, and a pattern for more. */
+    private void writeUnit(String command, long pid, String environment) {
+        unit.define("""
                 MainPID=%d
-                ExecStart={ path=/usr/bin/etcd ; argv[]=%s ; ignore_errors=no ; start_time=[n/a] ; stop_time=[n/a] ; \
-                pid=0 ; code=(null) ; status=0/0 }
+                ExecStart=%s
                 Environment=%s
-                EnvironmentFiles=%s (ignore_errors=yes)
-                EnvironmentFiles=%s (ignore_errors=no)
+                EnvironmentFile=-%s
+                EnvironmentFile=-%s
                 UnsetEnvironment=ETCD_INITIAL_CLUSTER_STATE
                 WorkingDirectory=!%s
                 User=etcd
-                LoadState=loaded
                 """.formatted(
                 pid, command, environment, directory.resolve("default"), directory.resolve("conf.d/*.env"), directory));
-        writeSystemctl("echo \"$@\" >>'" + directory.resolve("calls") + "'; cat '" + directory.resolve("show") + "'\n");
     }
 
     private Path writeFile(String name, String text) throws IOException {
@@ -149,17 +139,17 @@ class EtcdDiscoveryTest {
     }
 
     @Test
-    void discover_runsSystemctlOnce() throws Exception {
+    void discover_asksSystemdOnce() throws Exception {
         writeUnit("/usr/bin/etcd", 0, "");
 
         discover();
 
-        assertEquals(1, Files.readAllLines(directory.resolve("calls")).size());
+        assertEquals(1, unit.reads());
     }
 
     @Test
     void discover_laterEnvironmentFiles_takePrecedence() throws Exception {
-        writeUnit("/usr/bin/etcd", 0, "ETCD_NAME=unit \"ETCD_DATA_DIR=/a b\" ETCD_INITIAL_CLUSTER_STATE=existing");
+        writeUnit("/usr/bin/etcd", 0, "ETCD_NAME=unit 'ETCD_DATA_DIR=/a b' ETCD_INITIAL_CLUSTER_STATE=existing");
         writeFile("default", "ETCD_NAME=default\n");
         writeFile("conf.d/20.env", "ETCD_NAME=last\n");
         writeFile("conf.d/10.env", "ETCD_NAME=first\n");
@@ -213,7 +203,7 @@ class EtcdDiscoveryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"password: \"secret", "password: *secret", "password: secret: x", "password: !secret x"})
+    @ValueSource(strings = {"password: \"secret", "password: *secret", "password: secret: x", "password: !!int secret"})
     void discover_malformedConfigFile_doesNotQuoteContent(String line) throws Exception {
         writeUnit("/usr/bin/etcd --config-file=etcd.yaml", 0, "");
         writeFile("etcd.yaml", "name: m1\n" + line);
@@ -245,7 +235,8 @@ class EtcdDiscoveryTest {
 
     @ParameterizedTest
     @ValueSource(
-            strings = {"/bin/sh -c exec /usr/bin/etcd --data-dir=\"%s\"", "/usr/bin/nice /usr/bin/etcd --data-dir %s"})
+            strings = {"/bin/sh -c 'exec /usr/bin/etcd --data-dir=\"%s\"'", "/usr/bin/nice /usr/bin/etcd --data-dir %s"
+            })
     void discover_launcherWithPathOutsideAscii_readsFlags(String command) throws Exception {
         writeUnit(command.formatted("/srv/größe/日本"), 0, "");
 
@@ -325,14 +316,14 @@ class EtcdDiscoveryTest {
             ETCD_AUTH_TOKEN=secret
             """;
 
-    private static final String PREPARATION = "ExecStartPre={ path=/bin/render }\nExecStopPost={ path=/bin/rm }\n";
+    private static final String PREPARATION = "ExecStartPre=/bin/render\nExecStopPost=/bin/rm\n";
 
     /** Lets the agent see etcd run, and then defines the unit as stopped. */
     private void runAndStop(String command, String variables, String properties) throws IOException {
         writeUnit(command, 42, "ETCD_DATA_DIR=/overridden");
         discoverRunning(List.of(command.split(" ", -1)), Optional.of(variables.replace('\n', '\0')));
         writeUnit(command, 0, "ETCD_DATA_DIR=/overridden");
-        Files.writeString(directory.resolve("show"), properties, StandardOpenOption.APPEND);
+        unit.append(properties);
     }
 
     private NextStart nextStart() throws Exception {
@@ -394,7 +385,7 @@ class EtcdDiscoveryTest {
         Files.delete(file);
         writeFile("default", variable + "\n");
         writeUnit(command, 0, "");
-        Files.writeString(directory.resolve("show"), PREPARATION, StandardOpenOption.APPEND);
+        unit.append(PREPARATION);
 
         assertFalse(nextStart().isComplete());
         assertEquals(Path.of(expected), nextStart().settings().dataDirectory().value());
@@ -409,7 +400,7 @@ class EtcdDiscoveryTest {
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"", "ExecStartPre={ path=/bin/chown }\n"})
+    @ValueSource(strings = {"", "ExecStartPre=/bin/chown\n"})
     void readNextStart_fileThatNoStopHasDeleted_isComplete(String properties) throws Exception {
         Path file = writeFile("default", GENERATED);
         runAndStop("/usr/bin/etcd", GENERATED, properties);
@@ -424,9 +415,10 @@ class EtcdDiscoveryTest {
     @CsvSource({"yes, true", "no, false"})
     void readNextStart_absentRuntimeFile_isUnknownUnlessEtcdRanWithoutIt(String optional, boolean complete)
             throws Exception {
-        String entry = "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=" + optional + ")\n" + PREPARATION;
+        String entry =
+                "EnvironmentFile=" + (optional.equals("yes") ? "-" : "") + "/run/no-such-etcd/env\n" + PREPARATION;
         writeUnit("/usr/bin/etcd", 0, "");
-        Files.writeString(directory.resolve("show"), entry, StandardOpenOption.APPEND);
+        unit.append(entry);
         assertFalse(member().settings().isCertain());
 
         runAndStop("/usr/bin/etcd", "ETCD_DATA_DIR=/overridden\n", entry);
@@ -560,7 +552,7 @@ class EtcdDiscoveryTest {
 
     @Test
     void discover_missingUnit_isBlocking() throws Exception {
-        writeSystemctl("printf 'MainPID=0\\nLoadState=not-found\\n'\n");
+        unit.define("LoadState=not-found");
 
         DiscoveryResult result = discover();
 
@@ -574,7 +566,7 @@ class EtcdDiscoveryTest {
 
     @Test
     void discover_systemdUnavailable_reportsProblem() throws Exception {
-        writeSystemctl("echo 'System has not been booted with systemd as init system' >&2; exit 1\n");
+        unit.fail("systemd is not running");
 
         DiscoveryResult result = discover();
 

@@ -106,7 +106,7 @@ class LocalMemberTest {
 
         assertEquals(AutoCompaction.ON_SINCE_3_6, AutoCompaction.of(file));
         assertEquals(AutoCompaction.ON_SINCE_3_6, member().autoCompaction());
-        assertEquals(AutoCompaction.UNKNOWN, AutoCompaction.of(file.without(Path.of("/etc/default/etcd"))));
+        assertEquals(AutoCompaction.UNKNOWN, AutoCompaction.of(file.without("/etc/default/etcd")));
     }
 
     @Test
@@ -136,15 +136,6 @@ class LocalMemberTest {
         set("ETCD_PEER_TRUSTED_CA_FILE=/ca.pem");
 
         assertEquals(Optional.of(Path.of("/ca.pem")), member().ca().map(SourcedValue::value));
-    }
-
-    @Test
-    void settings_configFile_keepsOnlyTheArchitectureVariable() {
-        set("ETCD_UNSUPPORTED_ARCH=arm64", "ETCD_NAME=m1");
-
-        assertEquals(
-                List.of("unsupported-arch"),
-                List.copyOf(member().settings().replaceWith(Map.of(), "").names()));
     }
 
     @ParameterizedTest
@@ -369,10 +360,10 @@ class LocalMemberTest {
 
     @ParameterizedTest
     @CsvSource({
-        "etcd --listen-client-urls=http://10.0.0.1:1 --advertise-client-urls=http://proxy:1, [http://10.0.0.1:1]",
-        "etcd --listen-client-urls=https://0.0.0.0:1, [https://127.0.0.1:1]",
+        "etcd --listen-client-urls=http://10.0.0.1:1 --advertise-client-urls=http://proxy:1, '[http://10.0.0.1:1, http://127.0.0.1:2380]'",
+        "etcd --listen-client-urls=https://0.0.0.0:1, '[https://127.0.0.1:1, http://127.0.0.1:2380]'",
         "etcd --listen-client-urls=unix://socket:1 --listen-peer-urls=http://[::]:2, [http://127.0.0.1:2]",
-        "etcd --initial-advertise-peer-urls=http://nat:2, [http://127.0.0.1:2379]",
+        "etcd --initial-advertise-peer-urls=http://nat:2, '[http://127.0.0.1:2379, http://127.0.0.1:2380]'",
         "kubelet, [http://endpoint:1]"
     })
     void listenUrls_unusualSettings_returnsOnlyOwnSockets(String commandLine, String expected) {

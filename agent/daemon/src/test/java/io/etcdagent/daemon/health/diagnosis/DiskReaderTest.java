@@ -329,6 +329,7 @@ final class DiskReaderTest {
                 (proxy, method, arguments) -> switch (method.getName()) {
                     case "settingsFiles" -> settingsFiles;
                     case "startFailure" -> StartFailure.NONE;
+                    case "output" -> Optional.empty();
                     default -> List.of(lines);
                 });
     }

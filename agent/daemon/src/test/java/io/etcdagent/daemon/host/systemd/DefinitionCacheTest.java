@@ -2,11 +2,14 @@ package io.etcdagent.daemon.host.systemd;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.systemd.BusProperties;
 import io.etcdagent.systemd.ServiceDefinition;
 import io.etcdagent.systemd.UnitName;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -41,24 +44,17 @@ class DefinitionCacheTest {
 
     private ServiceDefinition query(UnitName unit) {
         queries++;
-        List<String> none = List.of();
-        List<String> files = List.of(root.resolve(unitFile).toString());
-        return new ServiceDefinition(
+        return ServiceDefinition.of(
                 unit,
-                "loaded",
-                none,
+                new BusProperties(Map.of(
+                        "MainPID",
+                        process.pid(),
+                        "FragmentPath",
+                        root.resolve(unitFile).toString(),
+                        "NeedDaemonReload",
+                        reloadNeeded)),
                 List.of(),
-                none,
-                none,
-                false,
-                false,
-                process.pid(),
-                "",
-                "",
-                none,
-                "",
-                files,
-                reloadNeeded);
+                user -> Optional.empty());
     }
 
     private void fill() throws Exception {

@@ -5,12 +5,15 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /** The expected values were recorded from systemd 252. */
 class EnvironmentFileTest {
@@ -91,7 +94,23 @@ class EnvironmentFileTest {
 
         IOException e = assertThrows(IOException.class, () -> EnvironmentFile.read(file));
 
-        assertTrue(String.valueOf(e.getMessage()).endsWith("etcd.env is not UTF-8"), e.getMessage());
+        assertTrue(String.valueOf(e.getMessage()).contains("etcd.env, line 1 is not UTF-8"), e.getMessage());
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"# Größe\nA=a\n", "A=a\n; für später", "  #é\r\nA=a\r\n", "Größe\nA=a\n"})
+    void read_latin1OutsideAssignments_isIgnored(String text) throws Exception {
+        Path file = Files.writeString(directory.resolve("etcd.env"), text, StandardCharsets.ISO_8859_1);
+
+        assertEquals(Map.of("A", "a"), EnvironmentFile.read(file));
+    }
+
+    @Test
+    void read_utf16_namesCause() throws Exception {
+        Path file = Files.writeString(directory.resolve("etcd.env"), "A=a\r\n", StandardCharsets.UTF_16);
+
+        IOException e = assertThrows(EnvironmentFile.RejectedException.class, () -> EnvironmentFile.read(file));
+        assertTrue(String.valueOf(e.getMessage()).contains("UTF-16"), e.getMessage());
     }
 
     private Map<String, String> read(String text) throws IOException {

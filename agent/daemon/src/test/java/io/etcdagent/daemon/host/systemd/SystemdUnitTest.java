@@ -98,6 +98,7 @@ class SystemdUnitTest {
         return new SystemdUnit(
                 new UnitName("etcd.service"),
                 new UnitName("etcd-agent-rescue.timer"),
+                new TestUnit(),
                 systemd.systemctl(),
                 systemd.journalctl(),
                 systemd.controlGroups());

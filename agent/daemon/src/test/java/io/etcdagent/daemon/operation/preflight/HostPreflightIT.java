@@ -27,6 +27,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.TestPods;
 import io.etcdagent.daemon.host.files.DataDirectory;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
+import io.etcdagent.daemon.host.systemd.TestUnit;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.operation.gates.PreflightGate;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
@@ -37,7 +38,6 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.systemd.Command;
-import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -89,6 +89,7 @@ final class HostPreflightIT {
     private Path directory;
 
     private final Map<String, String> variables = new LinkedHashMap<>();
+    private final TestUnit systemd = new TestUnit();
     private String command = ETCD;
     private List<String> hostCommand = List.of();
     private String unitProperties = "";
@@ -141,22 +142,15 @@ final class HostPreflightIT {
         Path environment = Files.writeString(
                 directory.resolve("etcd.env"),
                 variables.entrySet().stream().map(entry -> entry + "\n").collect(Collectors.joining()));
-        Files.writeString(directory.resolve("show"), """
-        LoadState=loaded
-        ExecStart={ path=etcd ; argv[]=%s ; ignore_errors=no ; }
-        EnvironmentFiles=%s (ignore_errors=no)
-        WorkingDirectory=%s
-        %s
-        """.formatted(command, environment, directory, unitProperties));
-        Files.writeString(directory.resolve("show-other"), "LoadState=loaded\n" + otherUnitProperties);
+        systemd.define("""
+                ExecStart=%s
+                EnvironmentFile=%s
+                WorkingDirectory=%s
+                %s
+                """.formatted(command, environment, directory, unitProperties));
+        systemd.define("systemd-journald.service", otherUnitProperties);
         if (preflight == null) {
-            Path systemctl = Commands.writeScript(
-                    directory.resolve("systemctl"),
-                    "cd '" + directory + "'; case $* in *etcd.service*) cat show ;; *) cat show-other ;; esac");
-            EtcdDiscovery discovery = new EtcdDiscovery(
-                    new Systemctl(systemctl.toString(), Duration.ofSeconds(30))::definition,
-                    Path.of("/proc"),
-                    Map.of());
+            EtcdDiscovery discovery = new EtcdDiscovery(systemd, Path.of("/proc"), Map.of());
             preflight = new HostPreflight(
                     () -> discovery.readNextStart(
                             new Deployment(Optional.of(new UnitName("etcd.service")), hostCommand, directory)),
@@ -204,7 +198,7 @@ final class HostPreflightIT {
             strings = {
                 "%s",
                 "%s --snapshot-count 5 --pre-vote",
-                "/bin/bash -c GOMAXPROCS=$(nproc) %s --max-wals=\"3\"",
+                "/bin/bash -c 'GOMAXPROCS=$(nproc) %s --max-wals=\"3\"'",
                 "/usr/bin/nice -n -5 /usr/bin/ionice -c2 -n0 %s"
             })
     void check_validSettings_passes(String execStart) throws IOException {
@@ -353,7 +347,7 @@ final class HostPreflightIT {
         variables.put("ETCD_DATA_DIR", link.toString());
         assertFindings();
 
-        Commands.writeScript(directory.resolve("systemctl"), "exit 1");
+        systemd.fail("no answer");
         assertFindings(NOT_CHECKED);
 
         Files.delete(link);
@@ -365,7 +359,7 @@ final class HostPreflightIT {
         variables.put("ETCD_FORCE_NEW_CLUSTER", "true");
         assertFindings(FORCE_NEW_CLUSTER);
 
-        Commands.writeScript(directory.resolve("systemctl"), "exit 1");
+        systemd.fail("no answer");
         assertFindings(FORCE_NEW_CLUSTER, NOT_CHECKED);
     }
 
@@ -493,7 +487,7 @@ final class HostPreflightIT {
     @Test
     void check_systemdNotResponding_isNoteAndStillDetectsRebuild() throws IOException {
         assertFindings();
-        Commands.writeScript(directory.resolve("systemctl"), "exit 1");
+        systemd.fail("no answer");
         assertFindings(NOT_CHECKED);
 
         MemberList rebuilt =
@@ -562,7 +556,7 @@ final class HostPreflightIT {
 
         command = "/bin/true";
         assertEffect(Effect.NONE);
-        unitProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
+        unitProperties = "EnvironmentFile=/no/such/file";
         assertEffect(Effect.PROVEN);
     }
 
@@ -573,7 +567,7 @@ final class HostPreflightIT {
         String link = Files.createSymbolicLink(directory.resolve("etcd"), Path.of("/hidden/file"))
                 .toString();
         switch (file) {
-            case "environment" -> unitProperties = "EnvironmentFiles=" + link + " (ignore_errors=no)";
+            case "environment" -> unitProperties = "EnvironmentFile=" + link;
             case "config" -> variables.put("ETCD_CONFIG_FILE", link);
             default -> command = link;
         }
@@ -647,7 +641,7 @@ final class HostPreflightIT {
 
     @Test
     void check_unstartableUnit_fails() throws IOException {
-        unitProperties = "EnvironmentFiles=/no/such/file (ignore_errors=no)";
+        unitProperties = "EnvironmentFile=/no/such/file";
         assertFindings(SETTINGS_REJECTED);
         unitProperties = "LoadState=masked";
         assertFindings(SETTINGS_REJECTED);
@@ -668,7 +662,7 @@ final class HostPreflightIT {
             strings = {
                 "%s --force-new-cluster",
                 "%s -force-new-cluster=T --max-wals 3",
-                "/bin/sh -c exec %s --force-new-cluster=true"
+                "/bin/sh -c 'exec %s --force-new-cluster=true'"
             })
     void check_forceNewClusterFlag_isReported(String execStart) throws IOException {
         command = execStart.formatted(ETCD);
@@ -866,13 +860,45 @@ final class HostPreflightIT {
                 WRONG_DATA);
     }
 
+    /** While etcd runs, its own settings show where the data is. Afterward, only the edited variable is left. */
+    @Test
+    void check_startWouldBeRefusedOnlyWithoutProcess_refusesTheStop() throws IOException {
+        Path unreadable = Files.writeString(directory.resolve("unreadable.env"), "A='unterminated");
+        unitProperties = "MainPID=" + member.pid();
+        check(view);
+        unitProperties += "\nEnvironmentFile=" + unreadable;
+        assertEquals(List.of(), check(view).restartBlockers());
+
+        variables.remove("ETCD_DATA_DIR");
+        command += " --data-dir=" + directory.resolve("elsewhere");
+
+        assertEquals(
+                List.of(NO_DATA),
+                check(view).restartBlockers().stream()
+                        .map(PreflightFinding::kind)
+                        .toList());
+    }
+
+    @ParameterizedTest
+    @ValueSource(
+            strings = {
+                "--wal-dir ''",
+                "--cors 'http://a, http://b'",
+                "--quota-backend-bytes -1",
+                "--wal-dir= --initial-cluster-token --x"
+            })
+    void check_unusualArgumentBeforeDataDirectory_passes(String arguments) throws IOException {
+        command = ETCD + " " + arguments + " --data-dir " + variables.remove("ETCD_DATA_DIR");
+
+        assertFindings();
+    }
+
     @Test
     void check_unknownSettings_areNotMissingData() throws IOException {
         variables.clear();
         assertFindings(NO_DATA);
 
-        unitProperties =
-                "EnvironmentFiles=/run/no-such-etcd/env (ignore_errors=yes)\nExecStartPre={ path=/bin/render }";
+        unitProperties = "EnvironmentFile=-/run/no-such-etcd/env\nExecStartPre=/bin/render";
         assertFindings(NOT_CHECKED);
     }
 

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.TestUnit;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.host.time.SystemTime;
@@ -16,7 +17,6 @@ import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.Commands;
@@ -53,7 +53,7 @@ final class PendingRestartCheckTest {
     private Path ca;
     private Path unitFile;
     private Path environmentFile;
-    private Path systemctl;
+    private final TestUnit systemd = new TestUnit();
     private String execStart = "";
     private String unitProperties = "";
     private @Nullable Process process;
@@ -66,9 +66,6 @@ final class PendingRestartCheckTest {
         ca = write("ca.pem", "old CA");
         unitFile = write("etcd.service", "[Service]");
         environmentFile = directory.resolve("etcd.env");
-        systemctl = Commands.writeScript(
-                directory.resolve("systemctl"),
-                "case $* in *etcd.service*) cat '" + directory.resolve("show") + "' ;; esac");
         execStart = program.toString();
         set("ETCD_TRUSTED_CA_FILE", ca.toString());
         set("ETCD_CERT_FILE", write("member.pem", "old certificate").toString());
@@ -123,16 +120,14 @@ final class PendingRestartCheckTest {
     /** Runs the check in a newly started agent. */
     private PendingRestart check() throws IOException {
         long pid = process != null && process.isAlive() ? process.pid() : 0;
-        write("show", """
-                LoadState=loaded
+        systemd.define("""
                 MainPID=%d
-                ExecStart={ path=etcd ; argv[]=%s ; ignore_errors=no ; }
-                EnvironmentFiles=%s (ignore_errors=no)
+                ExecStart=%s
+                EnvironmentFile=%s
                 FragmentPath=%s
                 %s
                 """.formatted(pid, execStart, environmentFile, unitFile, unitProperties));
-        EtcdDiscovery discovery =
-                new EtcdDiscovery(new Systemctl(systemctl.toString(), TIMEOUT)::definition, Path.of("/proc"), Map.of());
+        EtcdDiscovery discovery = new EtcdDiscovery(systemd, Path.of("/proc"), Map.of());
         UnitState state = new UnitState(
                 ActiveState.ACTIVE,
                 "running",
