@@ -28,7 +28,8 @@ long_cpu := packages image image-trixie image-trixie-jvm image-bullseye image-ku
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance disturbances disturbances-1 disturbances-3.6 history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence facts comparison causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 layouts security \
-    smoke smoke-13 five-hosts patroni patroni-running patroni-paused patroni-lost apiserver backups systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7
+    smoke smoke-13 five-hosts patroni patroni-running patroni-paused patroni-lost apiserver backups systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7 \
+    units units-252-3.4 units-252-3.6 units-257-3.4 units-257-3.6 settings-3.4 settings-3.6 certificates-native certificates-jvm
 # These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
 # more JVM agents.
 long_alone := guard-five double-failures quickstart-long
@@ -145,11 +146,15 @@ golden-long: build etcd-3.5
 integration-extra: build etcd-3.5
 	$(job) java 20 with_etcd 3.5 java_tests '*IT,!FaultMatrixIT' $(only_extra)
 integration-long: build etcd-3.5 promtool generator
-	$(job) java 45 with_generator with_promtool with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT,!EveryCommandIT' $(only_long)
+	$(job) java 45 with_generator with_promtool with_etcd 3.5 java_tests '*IT,!*GoldenIT,!RecoverMultipleFailuresIT,!EveryCommandIT,!GeneratedSettingsIT,!EtcdctlComparisonIT' $(only_long)
 integration-3.4: build etcd-3.4 promtool
 	$(job) java 45 on_latest_jdk with_promtool with_etcd 3.4 java_tests '*IT' $(with_extra)
 readers-3.6 readers-3.7: readers-%: build etcd-%
 	$(job) java 8 with_etcd $* java_tests MvccStoreIT,WalReaderIT,DataReaderIT,UsageReaderIT $(with_long)
+settings-3.4 settings-3.6: settings-%: build etcd-%
+	$(job) java 15 with_etcd $* java_tests GeneratedSettingsIT $(with_long)
+certificates-native certificates-jvm: certificates-%: packages etcd-3.6
+	$(job) java 20 with_packaged_agent $* with_etcd 3.6 java_tests EtcdctlComparisonIT $(only_long)
 commands: packages etcd-3.5
 	$(job) java 30 with_native_ctl with_etcd 3.5 java_tests EveryCommandIT $(with_long)
 faults: build etcd-3.5
@@ -169,7 +174,7 @@ native := packages image etcd-3.5
 hosts-jvm: package-jvm image-jvm etcd-3.5
 	$(job) hosts 20 host_tests 600 --runtime jvm
 remote-jvm: package-jvm image-tools etcd-3.5
-	$(job) hosts 20 host_tests 600 --runtime jvm --etcd 3.5 remote_command_through_list restore_whole_cluster
+	$(job) hosts 20 host_tests 600 --runtime jvm --etcd 3.5 remote_command_through_list restore_whole_cluster units_generated
 debian: $(native) etcd-3.6 promtool
 	$(job) hosts 50 host_tests 300 --all
 kubespray: $(native)
@@ -184,10 +189,16 @@ hosts-3.7: $(native) etcd-3.7
 	$(job) hosts 11 host_tests 300 --etcd 3.7 rolling_restart_under_load backup_rehearsal_and_corruption
 layouts: $(native)
 	$(job) hosts 22 host_tests 300 --etcd 3.5 --suite layouts
+units: $(native)
+	$(job) hosts 15 host_tests 300 --etcd 3.5 --suite units
+units-252-3.4 units-252-3.6: units-252-%: $(native) etcd-%
+	$(job) hosts 28 generated_units 252$(subst .,,$*)000 --etcd $*
+units-257-3.4 units-257-3.6: units-257-%: packages image-trixie etcd-3.5 etcd-%
+	$(job) hosts 28 generated_units 257$(subst .,,$*)000 --release trixie --etcd $*
 debian-13: packages image-trixie etcd-3.5 etcd-3.5.37
 	$(job) hosts 20 host_tests 450 --release trixie --etcd 3.5.37 --suite platforms
 systemd-247: packages image-bullseye etcd-3.5
-	$(job) hosts 10 host_tests 300 --release bullseye --etcd 3.5 least_privilege dependent_services_keep_running platform_unit platform_helper_unavailable
+	$(job) hosts 10 host_tests 300 --release bullseye --etcd 3.5 least_privilege dependent_services_keep_running platform_unit platform_helper_unavailable units_generated
 systemd-257: packages image-trixie etcd-3.5
 	$(job) hosts 7 host_tests 300 --release trixie --etcd 3.5 dependent_services_keep_running
 patroni: packages image-patroni etcd-3.5

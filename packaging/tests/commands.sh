@@ -129,6 +129,13 @@ with_native_ctl() {
         LC_ALL=C.UTF-8 "$@" -Dctl.program="$PWD/native/usr/bin/etcd-agentctl"
 }
 
+# with_packaged_agent RUNTIME COMMAND…
+with_packaged_agent() {
+    local name=etcd-agent
+    [ "$1" = native ] || name=etcd-agent-jvm
+    dpkg-deb --extract packaging/target/"$name"_*.deb unpacked && "${@:2}" -Dagent.program="$(realpath unpacked/usr/sbin/etcd-agent)"
+}
+
 with_promtool() { PATH=$PATH:$(promtool_directory) "$@"; }
 with_generator() { PATH=$PATH:$(generator_directory) "$@"; }
 
@@ -147,5 +154,8 @@ test_concurrent_and_interrupted_quickstarts() {
 host_tests() {
     SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-$1} bash packaging/tests/hosts/test.sh --limit $((TEST_JOB_MINUTES - 1)) "${@:2}"
 }
+
+# generated_units FIRST_SEED ARGUMENT…
+generated_units() { GENERATED_UNITS=125 GENERATED_UNITS_SEED=$1 host_tests 1500 --hosts 1 "${@:2}" units_generated; }
 
 "$@"

@@ -23,6 +23,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/long.sh"
 # shellcheck source=packaging/tests/hosts/layouts.sh
 . "$lib_directory/layouts.sh"
+# shellcheck source=packaging/tests/hosts/units.sh
+. "$lib_directory/units.sh"
 # shellcheck source=packaging/tests/hosts/membership.sh
 . "$lib_directory/membership.sh"
 # shellcheck source=packaging/tests/hosts/power_cuts.sh

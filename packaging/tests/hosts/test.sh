@@ -20,7 +20,7 @@ layout-dependent scenarios, even with --all (about 3 minutes). With the kubeadm 
 The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
-  --suite NAME     run the scenarios in NAME.sh instead: layouts, membership, power_cuts, security, guard, upgrade,
+  --suite NAME     run the scenarios in NAME.sh instead: layouts, units, membership, power_cuts, security, guard, upgrade,
                    procedures, advice, incidents, evidence, causes, quiet, large_database, limits, packages, ansible, remote,
                    restore, backups, maintenance, disturbances, facts, comparison, defragment, history, runbook, release, smoke or platforms;
                    needs the Debian layout
@@ -66,6 +66,7 @@ all_scenarios() {
     scenarios_in scenarios.sh | head -n -1
     scenarios_in long.sh
     scenarios_in layouts.sh
+    scenarios_in units.sh
     scenarios_in power_cuts.sh
     scenarios_in security.sh
     scenarios_in large_database.sh
@@ -191,7 +192,7 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray|kubeadm) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|membership|power_cuts|security|large_database|limits|guard|upgrade|procedures|advice|incidents|evidence|facts|causes|quiet|packages|ansible|remote|restore|backups|maintenance|disturbances|comparison|defragment|history|runbook|release|smoke|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|units|membership|power_cuts|security|large_database|limits|guard|upgrade|procedures|advice|incidents|evidence|facts|causes|quiet|packages|ansible|remote|restore|backups|maintenance|disturbances|comparison|defragment|history|runbook|release|smoke|platforms) ]] || { usage >&2; exit 2; }
     if [ "$layout" = kubeadm ]; then version=${version:-3.6}; else version=${version:-3.4}; fi
     failures=0
     deadline=$((SECONDS + 60 * limit))
