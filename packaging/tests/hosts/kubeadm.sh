@@ -101,7 +101,7 @@ scenario_kubeadm_restore_backup() {
     assert exits_with 0 etcdctl_with_long_timeout host1 put /restored before && assert stop_pod host2 && assert stop_pod host3 &&
         assert exits_with 0 ctl host1 backup now || return 1
     for name in "${cluster_hosts[@]}"; do
-        assert cp "$(host_root host1)$(grep -o '/var/[^ ]*[.]db' <<<"$output" | head -n 1)" "$(host_root "$name")/root/backup.db" || return 1
+        assert cp "$(host_root host1)$(grep -oE '/var/[^ ]*[.]db[.]unverified' <<<"$output" | head -n 1)" "$(host_root "$name")/root/backup.db" || return 1
     done
     assert run_runbook 'Restore a backup with kubeadm' && mentions host1 accept-rollback && assert run_runbook 'Accept the restored cluster' &&
         assert restore_cluster_state && assert exits_with 0 etcdctl_with_long_timeout host3 get /restored && assert output_contains before
