@@ -16,7 +16,9 @@ import org.snakeyaml.engine.v2.api.lowlevel.Present;
 import org.snakeyaml.engine.v2.api.lowlevel.Serialize;
 import org.snakeyaml.engine.v2.common.FlowStyle;
 import org.snakeyaml.engine.v2.common.SpecVersion;
+import org.snakeyaml.engine.v2.exceptions.Mark;
 import org.snakeyaml.engine.v2.exceptions.MarkedYamlEngineException;
+import org.snakeyaml.engine.v2.exceptions.ScannerException;
 import org.snakeyaml.engine.v2.exceptions.YamlEngineException;
 import org.snakeyaml.engine.v2.exceptions.YamlVersionException;
 import org.snakeyaml.engine.v2.nodes.MappingNode;
@@ -33,6 +35,8 @@ import org.snakeyaml.engine.v2.scanner.StreamReader;
  * YAML 1.1, and the last of several duplicate keys wins.
  */
 final class Yaml {
+
+    private static final int MAX_ESCAPED_APOSTROPHES = 100;
 
     private static final LoadSettings LOAD = LoadSettings.builder()
             .setSchema(new YamlScalars())
@@ -98,8 +102,21 @@ final class Yaml {
 
     private static Optional<Node> compose(String text) {
         // YAML 1.1 has three more line breaks than the library knows.
-        StreamReader reader = new StreamReader(LOAD, text.replaceAll("\\r\\n|[\\x85\\x{2028}\\x{2029}]", "\n"));
-        return new YamlComposer(LOAD, new ParserImpl(LOAD, reader)).composeFirst();
+        String input = text.replaceAll("\\r\\n|[\\x85\\x{2028}\\x{2029}]", "\n");
+        for (int escapes = 0; ; escapes++) {
+            try {
+                return new YamlComposer(LOAD, new ParserImpl(LOAD, new StreamReader(LOAD, input)), input)
+                        .composeFirst();
+            } catch (ScannerException e) {
+                // Go also allows \' in double quotes. Only the scanner can tell where those are.
+                int index = input.offsetByCodePoints(
+                        0, e.getProblemMark().map(Mark::getIndex).orElse(0));
+                if (escapes == MAX_ESCAPED_APOSTROPHES || !input.startsWith("\\'", index - 1)) {
+                    throw e;
+                }
+                input = input.substring(0, index - 1) + input.substring(index);
+            }
+        }
     }
 
     private static SpecVersion requireVersion11(SpecVersion version) {

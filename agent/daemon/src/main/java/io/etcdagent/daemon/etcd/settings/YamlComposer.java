@@ -7,6 +7,7 @@ import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.snakeyaml.engine.v2.api.LoadSettings;
 import org.snakeyaml.engine.v2.common.Anchor;
+import org.snakeyaml.engine.v2.common.ScalarStyle;
 import org.snakeyaml.engine.v2.composer.Composer;
 import org.snakeyaml.engine.v2.exceptions.ComposerException;
 import org.snakeyaml.engine.v2.nodes.MappingNode;
@@ -29,11 +30,16 @@ final class YamlComposer extends Composer {
     private static final int MAX_NODES = 100_000;
     private static final Pattern ANCHOR = Pattern.compile("[\\w-]+");
 
+    /** Matches the one escape of YAML 1.2 that Go lacks. */
+    private static final Pattern ESCAPED_SLASH = Pattern.compile("(?<!\\\\)(?:\\\\\\\\)*+\\\\/");
+
+    private final int[] codePoints;
     private int depth;
     private int nodes;
 
-    YamlComposer(LoadSettings settings, Parser parser) {
+    YamlComposer(LoadSettings settings, Parser parser, String text) {
         super(settings, parser);
+        this.codePoints = text.codePoints().toArray();
     }
 
     /** Returns empty if there is no document. The text after the first one need not be valid. */
@@ -85,6 +91,10 @@ final class YamlComposer extends Composer {
                     Tag.SEQ, sequence.getValue().stream().map(this::expand).toList(), sequence.getFlowStyle()));
         }
         ScalarNode scalar = (ScalarNode) node;
+        if (scalar.getScalarStyle() == ScalarStyle.DOUBLE_QUOTED
+                && ESCAPED_SLASH.matcher(sourceOf(scalar)).find()) {
+            throw new ComposerException("Go does not know this escape", node.getStartMark());
+        }
         return new ScalarNode(
                 scalar.getTag(),
                 true,
@@ -92,6 +102,11 @@ final class YamlComposer extends Composer {
                 scalar.getScalarStyle(),
                 scalar.getStartMark(),
                 scalar.getEndMark());
+    }
+
+    private String sourceOf(Node node) {
+        int start = node.getStartMark().orElseThrow().getIndex();
+        return new String(codePoints, start, node.getEndMark().orElseThrow().getIndex() - start);
     }
 
     /** Returns the entries in the order in which Go assigns them, so the last of equal keys wins. */

@@ -60,6 +60,9 @@ class ConfigFileTest {
                 "2027-01-05 | 2027-01-05",
                 "${HOME} | ${HOME}",
                 "!vault text | text",
+                "\"😀it\\'s\\'\" | 😀it's'",
+                "\"a\\\\/\" | a\\/",
+                "'a\\/' | a\\/",
                 "!!binary bTE= | m1"
             })
     void read_scalar_followsGo(String written, String expected) throws IOException {
@@ -119,6 +122,7 @@ class ConfigFileTest {
                 "a: &secret.x 1",
                 "a: &secret [*secret]",
                 "a: !!int secret",
+                "é: \"\\/secret\"",
                 "%YAML 1.2\n---\nname: secret"
             })
     void read_fileThatEtcdRejects_failsWithoutQuotingIt(String text) {

@@ -64,8 +64,15 @@ final class SettingsGenerator {
             entries.add(pick("cert-file", "peer-cert-file", "peer-client-cert-file", "data_dir") + ": ignored");
         }
         if (chance(15)) {
-            entries.add(
-                    "note: " + pick("!vault x", "${HOME}", "\"a\\/b\\tc\"", "|\n  a\n  \tb", "2027-01-05", "a\n  b"));
+            entries.add("note: "
+                    + pick(
+                            "!vault x",
+                            "${HOME}",
+                            "\"a\\/b\"",
+                            "\"a\\\\/\\'b\\tc\"",
+                            "|\n  a\n  \tb",
+                            "2027-01-05",
+                            "a\n  b"));
         }
         if (chance(5)) {
             entries.add(pick("a: b: c", "a: *none", "a: &x.y 1", "<<: x", "log-outputs: stderr", "\ta: b", "a: .inf"));
