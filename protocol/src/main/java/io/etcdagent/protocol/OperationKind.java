@@ -93,10 +93,9 @@ public enum OperationKind implements WireEnum {
 
     /**
      * Does the part of a rebuild or a restore that is possible while etcd runs: checks the gates, and stages and tests
-     * a backup. It has their traits, because it checks their gates and needs their cleanup after a crash.
+     * a backup.
      */
-    PREPARE_REBUILD(
-            "Preparation", Set.of(STOPS_ETCD, CREATES_MEMBER, PART_OF_REBUILD), Set.of(), Set.of(BACKUP, ACCEPT_LOSS)),
+    PREPARE_REBUILD("Preparation", Set.of(CREATES_MEMBER, PART_OF_REBUILD), Set.of(), Set.of(BACKUP, ACCEPT_LOSS)),
 
     /** Stops etcd and keeps it from starting, for a rebuild or a restore on another host. May cost the quorum. */
     STOP_FOR_REBUILD(
@@ -121,7 +120,7 @@ public enum OperationKind implements WireEnum {
     public enum Trait {
         /** The agent itself may stop etcd, rather than permit another program's job. */
         STOPS_ETCD,
-        /** etcd is not stopped. A defragmentation that does stop it is recorded as a restart. */
+        /** It can do its work while etcd runs. A defragmentation may choose to stop etcd all the same. */
         LEAVES_ETCD_RUNNING,
         /** The operation stays in effect until etcd is explicitly started. */
         AWAITS_START,
@@ -199,19 +198,9 @@ public enum OperationKind implements WireEnum {
         return traits.contains(PART_OF_REBUILD);
     }
 
-    /** Returns whether the agent stops etcd and leaves it down for the caller's work. */
-    public boolean isStop() {
-        return stopsEtcd() && needsExplicitStart();
-    }
-
     /** Returns whether the operation only permits a job of systemd, which stops etcd. */
     public boolean isGuard() {
         return !stopsEtcd() && needsExplicitStart();
-    }
-
-    /** Returns whether etcd may stay down indefinitely after the operation. */
-    public boolean isMaintenanceStop() {
-        return isStop() || this == GUARD;
     }
 
     /** Returns whether the operation changes the local member's entry in the member list. The member may be down. */
@@ -219,18 +208,14 @@ public enum OperationKind implements WireEnum {
         return createsNewMember() || this == LEAVE;
     }
 
+    /** Returns whether the operation can run on a host whose member is down, unknown or gone. */
+    public boolean needsNoMember() {
+        return changesLocalMember() || isPartOfRebuild();
+    }
+
     /** Returns whether the operation changes the member list, in which case it is resumed after an interruption. */
     public boolean changesMembership() {
         return changesLocalMember() || this == REMOVE;
-    }
-
-    /** Returns the kind in the disruption record. The other agents need to know only whether a start or a boot ends it. */
-    public OperationKind recordedAs() {
-        return switch (this) {
-            case STOP_FOR_COMMAND, STOP_FOR_UPGRADE -> STOP;
-            case STOP_FOR_REBOOT -> REBOOT_LOCK;
-            default -> this;
-        };
     }
 
     /** Returns the message stating that the operation had no effect. */

@@ -86,6 +86,15 @@ public record OperationRequest(
         return backup != null && backup.contains("/");
     }
 
+    /** Returns whether this is a step of a rebuild on several hosts. A restore on one has an ID for its file. */
+    public boolean belongsToClusterRebuild() {
+        boolean standsAlone = kind == OperationKind.RESTORE && !OperationField.PREPARED.isSetIn(this);
+        return kind.isPartOfRebuild()
+                && requestId != null
+                && !standsAlone
+                && (!dryRun || kind == OperationKind.CHECK_JOIN);
+    }
+
     /** Returns what the request names beside the local member; see {@link OperationView#subject}. */
     public @Nullable String subject() {
         return switch (kind) {

@@ -55,7 +55,8 @@ class LayersTest {
             host       |
             etcd       | host
             cluster    | host etcd
-            operation  | host etcd cluster
+            request    |
+            operation  | host etcd cluster request
             restart    | host etcd cluster operation
             inspect    | host etcd cluster
             recover    | host etcd cluster operation

@@ -4,6 +4,7 @@ import static io.etcdagent.daemon.cluster.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.cluster.ClusterServices;
 import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
@@ -201,10 +202,12 @@ public record HealthReports(
         Optional<String> message = pending instanceof PendingWork.None || pending instanceof PendingWork.MemberUnknown
                 ? rollouts.lastError().filter(error -> view.quorum() == Quorum.SERVING)
                 : Optional.of(pending.notice().withoutSteps().text());
-        boolean repeated = record().map(stored -> stored.disruption().kind())
-                .filter(kind -> pending instanceof PendingWork.MemberUnhealthy
-                        ? !kind.changesMembership()
-                        : pending instanceof PendingWork.Maintenance && kind.needsExplicitStart())
+        boolean repeated = record().map(stored -> stored.disruption().plannedState())
+                .filter(planned -> switch (pending.intent()) {
+                    case KEEP_RUNNING -> !planned.isChange();
+                    case KEEP_STOPPED -> planned.awaitsStart();
+                    case NONE, OPERATING -> false;
+                })
                 .isPresent();
         return message.map(text ->
                 Concern.of(DiagnosisId.PENDING_WORK, Harm.NONE, text).local().consequenceIf(repeated));
@@ -227,7 +230,7 @@ public record HealthReports(
      * maintenance ends. The notice also answers refused requests, where it may refer to this very report.
      */
     static List<NextStep> stepsOf(PendingWork pending) {
-        if (pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance) {
+        if (pending instanceof PendingWork.None || pending.intent() == Intent.KEEP_STOPPED) {
             return List.of();
         }
         return pending.notice().next().stream()

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.RestartLock;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
@@ -81,9 +82,9 @@ public final class GateCheck {
     /** Returns a failed gate if the operation stops or starts etcd, and the agent cannot do that. */
     public Optional<GateView> checkControl(OperationKind kind) {
         try {
-            // For these two kinds, another program stops etcd, so under systemd the agent needs no control of it. Under
-            // the kubelet they are refused, because the agent could not end the maintenance by starting etcd.
-            boolean guarded = (kind == OperationKind.GUARD || kind == OperationKind.REBOOT_LOCK)
+            // If another program stops etcd, the agent needs no control of it under systemd. Under
+            // the kubelet that is refused, because the agent could not end the maintenance by starting etcd.
+            boolean guarded = MemberState.plannedBy(kind).isGuarded()
                     && localEtcd.spelling().supervisor() == Supervisor.SYSTEMD;
             if (!kind.leavesEtcdRunning() && !guarded) {
                 localEtcd.unit().checkControl();
@@ -156,10 +157,11 @@ public final class GateCheck {
         if (kind.createsNewMember() || !(stage.recordWritten() || kind.isPartOfRebuild())) {
             checkFacts(stage, preflight).ifPresent(gates::add);
         }
-        if (!kind.stopsEtcd() || stage.recordWritten()) {
+        // A preparation stops nothing, but must fail wherever its rebuild would.
+        if (!(kind.stopsEtcd() || kind.createsNewMember()) || stage.recordWritten()) {
             return gates;
         }
-        if (kind == OperationKind.STOP_FOR_REBOOT) {
+        if (Procedure.of(kind) == Procedure.REBOOT) {
             gates.add(checkBoot());
         }
         checkBoundUnits(stage).ifPresent(gates::add);

@@ -28,7 +28,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.net.URI;
@@ -224,7 +223,7 @@ public final class MemberLifecycle {
         }
         String label = run.node().label();
         String action = "restarted";
-        if (run.request().kind() == OperationKind.START) {
+        if (run.isStart()) {
             action = start.hasAttemptedStart() ? "started" : "already running";
         }
         if (!failedGates.isEmpty() && !StartGates.isMismatch(failedGates)) {

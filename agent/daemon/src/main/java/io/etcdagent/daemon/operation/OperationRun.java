@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.PhaseRules;
 import io.etcdagent.daemon.cluster.coordination.RestartLock;
 import io.etcdagent.daemon.cluster.steps.Steps;
@@ -126,8 +127,7 @@ public final class OperationRun {
         this.time = time;
         this.timerRenewal = new RescueTimerRenewal(unit, time);
         // Canceling a start would leave the member down.
-        boolean committed =
-                request.dryRun() || request.kind() == OperationKind.START || checkpoint.isCommittedMembershipChange();
+        boolean committed = request.dryRun() || isStart() || checkpoint.isCommittedMembershipChange();
         this.stage = new AtomicReference<>(committed ? Stage.COMMITTED : Stage.CANCELABLE);
         this.cancelSignal = time.signal();
         if (checkpoint.isCommittedMembershipChange()) {
@@ -137,6 +137,11 @@ public final class OperationRun {
             // An undo must remove the record of the interrupted attempt. Replacements remove their own record.
             recordWriteAttempted = !checkpoint.kind().createsNewMember();
         }
+    }
+
+    /** Returns whether the operation ends a maintenance. */
+    boolean isStart() {
+        return checkpoint.plannedState() == MemberState.STARTING;
     }
 
     /** Returns the current time truncated to seconds, for messages and file names. */
@@ -420,7 +425,7 @@ public final class OperationRun {
     Disruption disruption() {
         return new Disruption(
                 id(),
-                checkpoint.kind().recordedAs(),
+                checkpoint.recordedKind(),
                 node.cluster().hex(),
                 node.member().hex(),
                 node.memberName(),
@@ -525,8 +530,7 @@ public final class OperationRun {
 
     /** Returns whether this operation owns the record: it wrote it, or is a start of the member that it names. */
     private boolean isOwned(StoredDisruption stored) {
-        return stored.disruption().operation().equals(id())
-                || (request.kind() == OperationKind.START && node.owns(stored.disruption()));
+        return stored.disruption().operation().equals(id()) || (isStart() && node.owns(stored.disruption()));
     }
 
     // Completion

@@ -1,6 +1,9 @@
 package io.etcdagent.daemon.operation;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
+import io.etcdagent.daemon.cluster.view.ConfiguredMember;
+import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.protocol.Notice;
 import java.util.Optional;
 
@@ -18,10 +21,12 @@ public sealed interface PendingWork {
         if (this instanceof Cleanup) {
             return Intent.OPERATING;
         }
-        if (this instanceof Maintenance) {
-            return Intent.KEEP_STOPPED;
-        }
-        return this instanceof MemberUnhealthy ? Intent.KEEP_RUNNING : Intent.NONE;
+        return this instanceof Unfinished unfinished ? Intent.of(unfinished.state()) : Intent.NONE;
+    }
+
+    /** Returns whether the last pass of crash recovery has left the member in this state. */
+    default boolean is(MemberState expected) {
+        return this instanceof Unfinished unfinished && unfinished.state() == expected;
     }
 
     /** Nothing is pending. All requests are accepted. */
@@ -39,6 +44,18 @@ public sealed interface PendingWork {
     record MemberUnknown(Notice notice) implements PendingWork {
         public MemberUnknown() {
             this(Notice.of("The local etcd has not responded yet, so its member ID is unknown."));
+        }
+
+        /** Returns the pending work with the best explanation that this host has. */
+        public static MemberUnknown of(LocalEtcd localEtcd) {
+            Optional<String> reason = localEtcd
+                    .identity()
+                    .describeCopy()
+                    .or(() -> localEtcd
+                            .configuredMember()
+                            .flatMap(ConfiguredMember::lastKnownId)
+                            .map(id -> "This host is not a member of the cluster."));
+            return reason.map(Notice::of).map(MemberUnknown::new).orElseGet(MemberUnknown::new);
         }
     }
 
@@ -59,26 +76,6 @@ public sealed interface PendingWork {
         }
     }
 
-    /**
-     * The member is unhealthy after an operation, or its recovery is waiting for a quorum. The agent keeps retrying.
-     * Only membership changes for this member are accepted.
-     */
-    record MemberUnhealthy(Notice notice) implements PendingWork {
-        public MemberUnhealthy(String summary) {
-            this(Notice.of(summary));
-        }
-    }
-
-    /**
-     * The member is stopped for maintenance, holds the reboot lock, or is kept stopped because starting it is unsafe.
-     * Only starts, guarded stops and membership changes for this member are accepted.
-     *
-     * @param guarded whether systemd stops and starts etcd, in which case the maintenance ends automatically
-     */
-    record Maintenance(Notice notice, boolean guarded) implements PendingWork {
-
-        public Maintenance(Notice notice) {
-            this(notice, false);
-        }
-    }
+    /** The member is in a state that the agent or an operator has yet to end. */
+    record Unfinished(MemberState state, Notice notice) implements PendingWork {}
 }

@@ -26,7 +26,6 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -425,8 +424,9 @@ public final class SafeStop {
     /**
      * Stops etcd again during a maintenance, in case another program has started it. The member's disruption record must still
      * exist. Writes neither the record nor the checkpoint, so a crash or a refusal leaves the maintenance as it was.
+     * For a start, the rescue timer is armed too.
      *
-     * @param request selects the gates. For a restart, the rescue timer is armed too
+     * @param request selects the gates
      * @throws OperationAbortedException if a gate fails, or etcd goes on running. A stop job may then still be queued
      */
     public void stopAgain(OperationRequest request) throws OperationAbortedException, InterruptedException {
@@ -445,7 +445,7 @@ public final class SafeStop {
                         () -> gateCheck.checkRepeatedStop(stage, run.node()),
                         latest -> Gate.failed(latest).isEmpty() || run.isCanceled()));
         moveLeader();
-        if (request.kind() == OperationKind.RESTART) {
+        if (run.isStart()) {
             stopDeadline = run.time().after(MAX_STOP_DELAY);
             run.timerRenewal().arm();
             requireRescueTimer();

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.recover;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.probe.MemberCache.PersistedMembers;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
@@ -352,8 +353,10 @@ public final class JoinOperation extends MemberReplacement {
         if (!cluster.isListUnconfirmed() || isSuperseded(cluster)) {
             return Optional.empty();
         }
-        return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("The join is waiting for a quorum in cluster "
-                + joinPlan().target().clusterId() + ".")));
+        return Optional.of(new PendingWork.Unfinished(
+                MemberState.CHANGING_MEMBERS,
+                Notice.of("The join is waiting for a quorum in cluster "
+                        + joinPlan().target().clusterId() + ".")));
     }
 
     /** Switches to the cluster to join, unless the agent has already switched and may have a newer member list. */

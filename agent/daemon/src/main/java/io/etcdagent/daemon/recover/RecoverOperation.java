@@ -2,6 +2,7 @@ package io.etcdagent.daemon.recover;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
@@ -335,7 +336,8 @@ public final class RecoverOperation extends MemberReplacement {
         if (cluster.isListUnconfirmed() && !isSuperseded(cluster)) {
             memberData.completeInstallation(run.checkpoint());
             // The quorum may be permanently lost, so a rebuild or a join must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy(Notice.of("The recovery is waiting for a quorum.")));
+            return Optional.of(new PendingWork.Unfinished(
+                    MemberState.CHANGING_MEMBERS, Notice.of("The recovery is waiting for a quorum.")));
         }
         return checkSuspension(cluster);
     }
@@ -357,9 +359,11 @@ public final class RecoverOperation extends MemberReplacement {
                     || services.coordination().record().readIfOwnedBy(run.id()).isPresent()) {
                 return Optional.empty();
             }
-            return Optional.of(new PendingWork.MemberUnhealthy(describeSuspension(downVoters)));
+            return Optional.of(
+                    new PendingWork.Unfinished(MemberState.CHANGING_MEMBERS, describeSuspension(downVoters)));
         } catch (CoordinationException e) {
-            return Optional.of(new PendingWork.MemberUnhealthy(
+            return Optional.of(new PendingWork.Unfinished(
+                    MemberState.CHANGING_MEMBERS,
                     Notice.of("The recovery cannot be resumed yet.").withDetail(e.getMessage())));
         }
     }

@@ -49,8 +49,7 @@ public final class StartOperation extends Operation {
     @Override
     protected OperationResult run() throws InterruptedException {
         OperationCheckpoint stopped = run.findUnfinishedPredecessor()
-                .filter(checkpoint ->
-                        checkpoint.kind().isStop() && checkpoint.needsExplicitStart() && !checkpoint.isStopForRebuild())
+                .filter(checkpoint -> checkpoint.plannedState().isStoppedForWork() && checkpoint.needsExplicitStart())
                 .orElse(null);
         if (run.request().requestId() != null
                 && (stopped == null ? isUnitActive() : !stopped.isContinuedBy(run.request()))) {

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import io.etcdagent.daemon.cluster.assessment.DataSource;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
@@ -162,7 +163,8 @@ public final class RebuildOperation extends ResumableOperation {
             return Optional.empty();
         } catch (EtcdException e) {
             // If the restored data is corrupt, etcd never serves it, so another rebuild must still be accepted.
-            return Optional.of(new PendingWork.MemberUnhealthy(
+            return Optional.of(new PendingWork.Unfinished(
+                    MemberState.CHANGING_MEMBERS,
                     Notice.of(run.request().kind().displayName() + " is waiting for etcd to serve the new data.")
                             .withDetail(e.getMessage())
                             .withNext(NextStep.findCause())));

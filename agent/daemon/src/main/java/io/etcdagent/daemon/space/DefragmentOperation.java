@@ -131,7 +131,7 @@ public final class DefragmentOperation extends Operation {
 
     private OperationResult runOffline() throws OperationAbortedException, InterruptedException {
         MemberStatus initialStatus = readStatus();
-        run.updateCheckpoint(OperationCheckpoint::asRestart);
+        run.updateCheckpoint(OperationCheckpoint::withOfflineWork);
         Optional<String> stopFailure = stop.stopForRestart();
         if (stopFailure.isPresent()) {
             // A start that arrives during the stop takes the place of its job.
@@ -151,7 +151,7 @@ public final class DefragmentOperation extends Operation {
 
     /**
      * Defragments an etcd that has not stayed down, under the same record, because another stop would end in the same way.
-     * The checkpoint stays that of a restart, so the record outlasts a crash until the member is healthy.
+     * The checkpoint still shows a stop, so the record outlasts a crash until the member is healthy.
      *
      * @param failure the result if the gates do not allow that
      */

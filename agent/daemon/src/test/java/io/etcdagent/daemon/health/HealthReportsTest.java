@@ -2,6 +2,7 @@ package io.etcdagent.daemon.health;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.Action.Operate;
@@ -20,6 +21,6 @@ class HealthReportsTest {
 
         assertEquals(
                 "To find the cause, run on host2: etcd-agentctl health. To retry: etcd-agentctl start",
-                NextStep.join(HealthReports.stepsOf(new PendingWork.MemberUnhealthy(notice))));
+                NextStep.join(HealthReports.stepsOf(new PendingWork.Unfinished(MemberState.RESTARTING, notice))));
     }
 }

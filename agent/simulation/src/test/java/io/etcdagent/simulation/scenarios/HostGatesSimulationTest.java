@@ -29,7 +29,7 @@ class HostGatesSimulationTest {
             host.unit().beforeStop(() -> scheduler.fail("etcd was stopped", null));
 
             for (OperationKind kind : OperationKind.values()) {
-                if (kind.stopsEtcd() && !EXCEPTIONS.contains(kind)) {
+                if ((kind.stopsEtcd() || kind.createsNewMember()) && !EXCEPTIONS.contains(kind)) {
                     if (kind == OperationKind.JOIN) {
                         // A host that serves has nothing to join.
                         host.unit().stopManually();

@@ -207,7 +207,7 @@ class SafetyRulesTest {
                     "crash recovery waits for the requests of the previous agent",
                     Simulation.STALE_STOP,
                     new Mutation(
-                            "operation/engine/Operations",
+                            "operation/engine/OperationWorker",
                             "checkControl(OperationKind.RESTART)",
                             "checkControl(OperationKind.GUARD)")),
             new Rule(

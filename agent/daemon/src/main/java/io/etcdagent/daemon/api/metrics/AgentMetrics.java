@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.api.metrics;
 
 import io.etcdagent.daemon.backup.Backups;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
@@ -191,8 +192,8 @@ public final class AgentMetrics {
 
     static void writePendingWork(PrometheusText page, PendingWork pendingWork) {
         page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.Cleanup, "cleanup");
-        page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.MemberUnhealthy, "unhealthy");
-        page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.Maintenance, "maintenance");
+        page.put("etcd_agent_pending_work", pendingWork.intent() == Intent.KEEP_RUNNING, "unhealthy");
+        page.put("etcd_agent_pending_work", pendingWork.intent() == Intent.KEEP_STOPPED, "maintenance");
     }
 
     static void writeRollout(PrometheusText page, RolloutView rollout) {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.assessment;
 
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
@@ -122,14 +123,35 @@ public record Assessment(
         /** The member is under maintenance until an operator starts it. */
         KEEP_STOPPED;
 
+        /** Returns the intent while no operation runs. */
+        public static Intent of(MemberState state) {
+            return switch (state) {
+                case IDLE -> NONE;
+                case PREPARING,
+                        DEFRAGMENTING,
+                        RESTARTING,
+                        STARTING,
+                        STOPPING,
+                        STOP_FAILED,
+                        PREPARING_CHANGE,
+                        CHANGING_MEMBERS -> KEEP_RUNNING;
+                case HELD_DOWN,
+                        STOPPED,
+                        STOPPED_FOR_COMMAND,
+                        STOPPED_FOR_REBOOT,
+                        STOPPED_FOR_REBUILD,
+                        GUARDED_RESTART,
+                        REBOOTING -> KEEP_STOPPED;
+            };
+        }
+
         /** Returns whether the agent accepts a request of this kind. */
         public boolean admits(OperationKind kind) {
             return switch (this) {
                 case NONE -> true;
                 case OPERATING -> false;
-                case KEEP_RUNNING -> kind.changesLocalMember();
-                case KEEP_STOPPED ->
-                    kind.changesLocalMember() || kind == OperationKind.START || kind == OperationKind.GUARD;
+                case KEEP_RUNNING -> kind.needsNoMember();
+                case KEEP_STOPPED -> kind.needsNoMember() || kind == OperationKind.START || kind == OperationKind.GUARD;
             };
         }
     }

@@ -33,6 +33,7 @@ public final class DisruptionRecord {
      * Describes planned downtime of a member. Also used as the value of an operation's key in the restart lock queue.
      *
      * @param operation the ID of the operation that owns the record
+     * @param kind what the other agents need to know of the operation; see {@code OperationCheckpoint.recordedKind}
      * @param phase the phase that the operation was about to start
      * @param since an ISO 8601 timestamp, for display only
      */
@@ -54,19 +55,23 @@ public final class DisruptionRecord {
                     operation, kind, clusterId, memberId, memberName, host, nextPhase, reason, requestedBy, since);
         }
 
-        /** Returns whether a maintenance stop may have taken effect and the member has not been started since. */
+        /** Returns the state that the operation brings about. */
+        public MemberState plannedState() {
+            return MemberState.plannedBy(kind);
+        }
+
+        /** Returns the state as far as the record tells. */
+        public MemberState state() {
+            return plannedState().at(phase);
+        }
+
+        /**
+         * Returns whether a stop may have taken effect, and the member has not been started since. The record of a
+         * reboot does not tell, because the boot may be over.
+         */
         public boolean isKeepingMemberDown() {
-            return kind.isMaintenanceStop() && PhaseRules.needsExplicitStart(kind, phase);
-        }
-
-        /** Returns whether the agent has completed a stop for maintenance. Another program may have started etcd since. */
-        public boolean isCompletedStop() {
-            return kind == OperationKind.STOP && phase == Phase.STOPPED;
-        }
-
-        /** Returns whether this is a defragmentation, which never stops etcd. */
-        public boolean isDefragmentation() {
-            return kind == OperationKind.DEFRAGMENT;
+            return plannedState() != MemberState.REBOOTING
+                    && (state().awaitsStart() || state() == MemberState.STOPPING);
         }
 
         public boolean isFor(Member member) {

@@ -46,16 +46,29 @@ public final class PhaseRules {
         return union;
     }
 
+    /** Returns whether an operation that leaves etcd running may have begun its work. */
+    static boolean hasReachedWork(Phase phase) {
+        return MAINTENANCE_REACHED.contains(phase);
+    }
+
+    public static boolean hasReachedStop(Phase phase) {
+        return STOP_REACHED.contains(phase);
+    }
+
+    /**
+     * Returns whether a membership change is past its point of no return. That point is usually {@link Phase#REMOVE}.
+     * For a rebuild, which removes no member, it is {@link Phase#MOVE_ASIDE}.
+     */
+    static boolean hasReachedChange(Phase phase) {
+        return MEMBERSHIP_CHANGE_COMMITTED.contains(phase);
+    }
+
     public static boolean mayHaveWrittenRecord(Phase phase) {
         return RECORD_REACHED.contains(phase);
     }
 
     public static boolean mayHaveArmedTimer(Phase phase) {
         return TIMER_REACHED.contains(phase);
-    }
-
-    public static boolean mayHaveStoppedEtcd(OperationKind kind, Phase phase) {
-        return !kind.leavesEtcdRunning() && STOP_REACHED.contains(phase);
     }
 
     /** Returns whether the operation may have stopped, compacted or defragmented etcd. */
@@ -71,21 +84,5 @@ public final class PhaseRules {
     /** Returns whether the operation is starting etcd or has started it. */
     public static boolean hasReachedStart(OperationKind kind, Phase phase) {
         return !kind.leavesEtcdRunning() && kind != OperationKind.LEAVE && START_REACHED.contains(phase);
-    }
-
-    /**
-     * Returns whether the member must stay down until an operator starts it. This excludes {@link Phase#START} and
-     * later phases, in which a failed stop is reverted.
-     */
-    public static boolean needsExplicitStart(OperationKind kind, Phase phase) {
-        return kind.needsExplicitStart() && (phase == STOP || phase == Phase.STOPPED);
-    }
-
-    /**
-     * Returns whether a membership change is past its point of no return. That point is usually {@link Phase#REMOVE}.
-     * For a rebuild, which removes no member, it is {@link Phase#MOVE_ASIDE}.
-     */
-    public static boolean isCommittedMembershipChange(OperationKind kind, Phase phase) {
-        return kind.changesMembership() && MEMBERSHIP_CHANGE_COMMITTED.contains(phase);
     }
 }

@@ -4,10 +4,10 @@ import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Data;
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.UnlockRequest;
@@ -24,7 +24,7 @@ final class MaintenanceRows extends Rows {
         Disruption record = otherRecord().orElseThrow();
         Optional<Member> member =
                 state.otherMembers().stream().filter(record::isFor).findFirst();
-        if (record.isCompletedStop()
+        if (record.state() == MemberState.STOPPED
                 && member.filter(other -> target.isHealthy(other) && !target.hasLostItsFiles(other))
                         .isPresent()) {
             return Plan.of(
@@ -54,7 +54,7 @@ final class MaintenanceRows extends Rows {
     }
 
     private static String describePurpose(Disruption record) {
-        if (record.kind() == OperationKind.REBOOT_LOCK) {
+        if (record.plannedState() == MemberState.REBOOTING) {
             return "Wait for the reboot. If the member does not return";
         }
         return record.isKeepingMemberDown() ? "To see how to end the maintenance" : "To see its progress";
@@ -62,7 +62,7 @@ final class MaintenanceRows extends Rows {
 
     private boolean awaitsReboot() {
         return state.disruption()
-                .filter(record -> record.kind() == OperationKind.REBOOT_LOCK)
+                .filter(record -> record.plannedState() == MemberState.REBOOTING)
                 .isPresent();
     }
 

@@ -14,7 +14,6 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
@@ -104,11 +103,26 @@ public final class PlannedWork {
 
     /** Says what has become of the member. The record says only what was intended. */
     private static String describeState(Disruption record, Optional<Member> member, ClusterView view) {
-        if (!record.isCompletedStop()) {
-            boolean back = record.kind() == OperationKind.RESTART
-                    && member.filter(view::isServing).isPresent();
-            return back ? "is restarting" : record.describeState();
-        }
+        return switch (record.state()) {
+            case STOPPED, STOPPED_FOR_COMMAND -> describeStop(member, view);
+            case RESTARTING -> member.filter(view::isServing).isPresent() ? "is restarting" : record.describeState();
+            case IDLE,
+                    PREPARING,
+                    DEFRAGMENTING,
+                    STARTING,
+                    HELD_DOWN,
+                    STOPPING,
+                    STOP_FAILED,
+                    STOPPED_FOR_REBOOT,
+                    STOPPED_FOR_REBUILD,
+                    GUARDED_RESTART,
+                    REBOOTING,
+                    PREPARING_CHANGE,
+                    CHANGING_MEMBERS -> record.describeState();
+        };
+    }
+
+    private static String describeStop(Optional<Member> member, ClusterView view) {
         if (member.filter(found -> view.liveness(found) == Liveness.ALIVE).isPresent()) {
             return "runs again, but is still marked for maintenance";
         }

@@ -93,9 +93,10 @@ public final class ResultCheck {
     public void recordBefore(OperationRequest request, Optional<OperationCheckpoint> unfinished) {
         services.remember();
         if (before == null) {
+            Aim requested = Aim.of(request.kind()).orElseThrow();
             Optional<OperationCheckpoint> upgrade = unfinished.filter(
-                    stop -> request.kind() == OperationKind.START && stop.kind() == OperationKind.STOP_FOR_UPGRADE);
-            Aim aim = upgrade.isPresent() ? Aim.UPGRADE : Aim.of(request.kind()).orElseThrow();
+                    stop -> requested == Aim.START && Aim.of(stop.kind()).equals(Optional.of(Aim.UPGRADE)));
+            Aim aim = upgrade.isPresent() ? Aim.UPGRADE : requested;
             boolean overridden = GateId.findAll(Objects.requireNonNullElse(request.overrides(), List.of()))
                     .contains(GateId.PREFLIGHT);
             // A host that changes its cluster owes nothing to the clients of the former one.

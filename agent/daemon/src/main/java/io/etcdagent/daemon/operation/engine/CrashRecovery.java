@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.operation.engine;
 
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
@@ -23,13 +25,13 @@ import io.etcdagent.daemon.operation.gates.StartGates;
 import io.etcdagent.daemon.operation.member.MemberStart;
 import io.etcdagent.daemon.operation.member.RescueTimerRenewal;
 import io.etcdagent.daemon.operation.member.UnsafeStartException;
+import io.etcdagent.daemon.operation.state.MemberStates;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.daemon.operation.state.OperationOutcome;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.operation.state.OperationStoreException;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -45,17 +47,9 @@ import org.slf4j.LoggerFactory;
  * stopped, a stop that must remain in effect, or a disruption record of the local member. The observed state takes
  * precedence over the checkpoint. A recovery pass can run whenever no operation is running.
  *
- * <p>The cases are checked in this order:
- *
- * <ol>
- *   <li>The checkpoint is unreadable: etcd is started only if the disruption record shows that it should be running.
- *   <li>A replacement was not committed: it is cleaned up.
- *   <li>The agent may have stopped etcd: etcd is started now or, if that is unsafe, kept stopped until an operator
- *       starts it. Once etcd has been running, it is started again only if it fails, so that an operator can stop it.
- *   <li>Everything else needs the disruption record, and therefore a quorum. {@link CrashRecoveryPolicy} decides it.
- * </ol>
- *
- * <p>A committed membership change is not handled here. {@link Operations} resumes it as an operation.
+ * <p>A pass has two tables of the {@link MemberState}. The first needs only the checkpoint, and starts etcd, because the
+ * quorum may depend on this member. The second needs the disruption record, and therefore a quorum. With an unreadable
+ * checkpoint, etcd is started only if the record shows that it should be running.
  */
 final class CrashRecovery {
 
@@ -82,10 +76,6 @@ final class CrashRecovery {
         @Nullable
         Disruption disruption() {
             return record == null ? null : record.disruption();
-        }
-
-        boolean mayHaveStoppedEtcd() {
-            return running != null && running.mayHaveStoppedEtcd();
         }
     }
 
@@ -137,7 +127,7 @@ final class CrashRecovery {
      */
     PendingWork reconcile(@Nullable LocalNode node) throws InterruptedException {
         PendingWork pending = runPass(node);
-        if (pending instanceof PendingWork.None || pending instanceof PendingWork.Maintenance) {
+        if (pending instanceof PendingWork.None || pending.intent() == Intent.KEEP_STOPPED) {
             timer.reset();
         }
         return pending;
@@ -147,7 +137,7 @@ final class CrashRecovery {
         OperationCheckpoint latest;
         try {
             latest = store.read()
-                    .map(this::advanceIfRebooted)
+                    .map(checkpoint -> isEndedByBoot(checkpoint) ? checkpoint.afterBoot() : checkpoint)
                     .map(this::revertIfStillListening)
                     .map(checkpoint -> abandonIfReplaced(checkpoint, node))
                     .orElse(null);
@@ -155,38 +145,28 @@ final class CrashRecovery {
             recoverWithoutCheckpoint(node);
             return new PendingWork.Cleanup(e.notice());
         }
-        if (latest != null && latest.isUncommittedMembershipChange()) {
-            return cleanUpReplacement(latest);
-        }
         OperationCheckpoint running = latest != null && latest.isRunning() ? latest : null;
-        if (running != null && running.mayHaveStoppedEtcd() && !running.needsExplicitStart()) {
-            Optional<PendingWork> notStarted = startOrHoldDown(running, label(node));
-            if (notStarted.isPresent()) {
-                return notStarted.get();
+        if (running != null) {
+            Optional<PendingWork> ended = actOnCheckpoint(running, node);
+            if (ended.isPresent()) {
+                return ended.get();
             }
             running = running.withHoldDownReason(null);
-            if (node == null && lifecycle.isMemberRemoved()) {
-                abandon(running);
-            }
         }
+
         if (node == null) {
-            if (running == null) {
-                // An earlier pass may have acted on the record alone, which is void now that the member is not listed.
-                timer.disarmIfStarted();
-            }
-            return running != null && isStopInEffect(running)
-                    ? new PendingWork.Maintenance(describeStop(label(null), running))
-                    : new PendingWork.MemberUnknown();
+            return awaitMember(running);
         }
         StoredDisruption record;
         try {
             record = readLocalRecord(node).orElse(null);
         } catch (CoordinationException e) {
-            return pendingWorkWithoutRecord(node, running, e);
+            return awaitRecord(node, running, e);
         }
         try {
-            PendingWork pending = resolve(new StoredState(node, running, record), running == null ? latest : running);
-            if (pending instanceof PendingWork.MemberUnhealthy && hasUnitFailed()) {
+            PendingWork pending =
+                    actOnRecord(new StoredState(node, running, record), running == null ? latest : running);
+            if (pending.intent() == Intent.KEEP_RUNNING && hasUnitFailed()) {
                 startedOperationId = null;
             }
             return pending;
@@ -195,24 +175,97 @@ final class CrashRecovery {
         }
     }
 
+    /** Does what cannot wait for a quorum. Returns the pending work if that ends the pass. */
+    private Optional<PendingWork> actOnCheckpoint(OperationCheckpoint running, @Nullable LocalNode node) {
+        return switch (derive(running, null)) {
+            case RESTARTING, STARTING -> ensureStarted(running, node);
+            // This holds even if the preflight passes by now, because the operator may still be restoring data.
+            case HELD_DOWN -> Optional.of(holdDown(label(node), Objects.requireNonNull(running.holdDownReason())));
+            case PREPARING_CHANGE -> Optional.of(cleanUpReplacement(running));
+            case CHANGING_MEMBERS -> Optional.of(awaitResumption(running));
+            case IDLE,
+                    PREPARING,
+                    DEFRAGMENTING,
+                    STOPPING,
+                    STOP_FAILED,
+                    STOPPED,
+                    STOPPED_FOR_COMMAND,
+                    STOPPED_FOR_REBOOT,
+                    STOPPED_FOR_REBUILD,
+                    GUARDED_RESTART,
+                    REBOOTING -> Optional.empty();
+        };
+    }
+
+    private PendingWork actOnRecord(StoredState stored, @Nullable OperationCheckpoint latest)
+            throws OperationStoreException, InterruptedException {
+        MemberState state = derive(latest, stored.disruption());
+        return switch (state) {
+            case IDLE -> new PendingWork.None();
+            case PREPARING -> complete(stored, true);
+            case DEFRAGMENTING -> awaitDefragmentation(stored);
+            case RESTARTING, STARTING -> startAndVerify(stored, state);
+            case STOPPING -> new PendingWork.Cleanup("Cannot determine yet whether etcd was stopped.");
+            case STOP_FAILED -> revertStop(stored, Objects.requireNonNull(latest));
+            case STOPPED, STOPPED_FOR_COMMAND, STOPPED_FOR_REBOOT, STOPPED_FOR_REBUILD, REBOOTING ->
+                keepStopped(stored, state);
+            case GUARDED_RESTART -> resolveGuardedStop(stored);
+            case HELD_DOWN, PREPARING_CHANGE, CHANGING_MEMBERS ->
+                throw new IllegalStateException("The checkpoint alone should have decided " + state);
+        };
+    }
+
+    private MemberState derive(@Nullable OperationCheckpoint latest, @Nullable Disruption record) {
+        boolean running = latest != null && latest.isRunning();
+        // An idle agent starts no process to read the unit.
+        Optional<UnitState> unitState = running || record != null ? readUnitState() : Optional.empty();
+        return MemberStates.derive(latest, record, unitState, latest != null && isEndedByBoot(latest));
+    }
+
+    /** A membership change that is past its point of no return is resumed as an operation; see {@link Resumption}. */
+    static PendingWork awaitResumption(OperationCheckpoint change) {
+        return new PendingWork.Cleanup(change.kind().displayName() + " is being resumed.");
+    }
+
+    /** Returns the pending work while the local member is unknown, and so its record cannot be recognized. */
+    private PendingWork awaitMember(@Nullable OperationCheckpoint running) {
+        if (running == null) {
+            // An earlier pass may have acted on the record alone, which is void now that the member is not listed.
+            timer.disarmIfStarted();
+            return new PendingWork.MemberUnknown();
+        }
+        MemberState state = deriveWithoutRecord(running);
+        return state.awaitsStart()
+                ? new PendingWork.Unfinished(state, describeStop(label(null), running))
+                : new PendingWork.MemberUnknown();
+    }
+
+    private PendingWork awaitRecord(
+            LocalNode node, @Nullable OperationCheckpoint running, CoordinationException readError) {
+        if (running == null) {
+            // Any request to stop a member will meet the same error, and fail its gates.
+            return new PendingWork.None();
+        }
+        // The quorum may be lost for good, so this is no cleanup, which would refuse a rebuild.
+        MemberState state = deriveWithoutRecord(running);
+        return new PendingWork.Unfinished(
+                state, state.awaitsStart() ? describeStop(node.label(), running) : Notice.of(readError.getMessage()));
+    }
+
     /**
-     * Returns whether a stop may be reported as done while the record cannot be read. Its caller would go on to work on the host or
-     * to reboot it, so a stop that a later pass is going to revert must not be. A rebuild checks the other members itself.
+     * A stop that a later pass is going to revert is not reported as done, because its caller would go on to work on
+     * the host or to reboot it. A rebuild checks the other members itself.
      */
-    private boolean isStopInEffect(OperationCheckpoint running) {
-        boolean interrupted = running.phase() == Phase.STOP && running.kind().isStop() && !running.isStopForRebuild();
-        return running.needsExplicitStart()
-                && (!interrupted
-                        || CrashRecoveryPolicy.decide(running, null, readUnitState())
-                                == CrashRecoveryPolicy.Action.KEEP_STOPPED);
+    private MemberState deriveWithoutRecord(OperationCheckpoint running) {
+        return running.isStopForRebuild() && running.needsExplicitStart()
+                ? MemberState.STOPPED_FOR_REBUILD
+                : derive(running, null);
     }
 
     /** Checks the postcondition of a stop that was interrupted. */
     private OperationCheckpoint revertIfStillListening(OperationCheckpoint checkpoint) {
-        boolean stopping = checkpoint.isRunning()
-                && checkpoint.phase() == Phase.STOP
-                && (checkpoint.kind() == OperationKind.RESTART
-                        || checkpoint.kind().isStop());
+        boolean stopping = checkpoint.storedState() == MemberState.STOPPING
+                || (checkpoint.storedState() == MemberState.RESTARTING && checkpoint.phase() == Phase.STOP);
         if (stopping && readUnitState().filter(UnitState::hasEnded).isPresent() && lifecycle.mayBeListening()) {
             store.tryWrite(checkpoint.afterIneffectiveStop());
             return checkpoint.afterIneffectiveStop();
@@ -223,7 +276,7 @@ final class CrashRecovery {
     /** Ends the operation of an earlier member of this host, so that it does not apply to the current one. */
     private OperationCheckpoint abandonIfReplaced(OperationCheckpoint checkpoint, @Nullable LocalNode node) {
         boolean replaced = checkpoint.isRunning()
-                && !checkpoint.kind().changesMembership()
+                && !checkpoint.plannedState().isChange()
                 && node != null
                 && !node.member().hex().equals(checkpoint.memberId())
                 && lifecycle.isRemoved(MemberId.parse(checkpoint.memberId()));
@@ -243,48 +296,16 @@ final class CrashRecovery {
         return node == null ? "The local member" : node.label();
     }
 
-    /**
-     * Advances an operation that ends with a boot to the start phase once the host has booted.
-     */
-    private OperationCheckpoint advanceIfRebooted(OperationCheckpoint checkpoint) {
-        return checkpoint.kind().endsWithBoot() && checkpoint.mayHaveStoppedEtcd() && isFromPreviousBoot(checkpoint)
-                ? checkpoint.withPhase(Phase.START)
-                : checkpoint;
-    }
-
-    private PendingWork resolve(StoredState state, @Nullable OperationCheckpoint latest)
-            throws OperationStoreException, InterruptedException {
-        // An idle agent starts no process to read the unit.
-        boolean idle = state.running() == null && state.record() == null;
-        return switch (CrashRecoveryPolicy.decide(
-                latest, state.disruption(), idle ? Optional.empty() : readUnitState())) {
-            case NONE -> new PendingWork.None();
-            case AWAIT_GUARDED_JOB -> resolveGuardedStop(state);
-            case AWAIT_STOP -> new PendingWork.Cleanup("Cannot determine yet whether etcd was stopped.");
-            case REVERT_STOP -> revertStop(state, Objects.requireNonNull(latest));
-            case KEEP_STOPPED -> keepStopped(state);
-            case VERIFY -> startAndVerify(state);
-            case FINISH -> complete(state, true);
-        };
-    }
-
     private Optional<StoredDisruption> readLocalRecord(LocalNode node) throws CoordinationException {
         return disruptionRecord.read().filter(record -> node.owns(record.disruption()));
     }
 
-    private PendingWork pendingWorkWithoutRecord(
-            LocalNode node, @Nullable OperationCheckpoint running, CoordinationException readError) {
-        if (running == null) {
-            // There is no known pending work. Any request to stop a member will encounter the same read error and fail
-            // its gates.
-            return new PendingWork.None();
+    private Optional<PendingWork> ensureStarted(OperationCheckpoint running, @Nullable LocalNode node) {
+        Optional<PendingWork> notStarted = startOrHoldDown(running, label(node));
+        if (notStarted.isEmpty() && node == null && lifecycle.isMemberRemoved()) {
+            abandon(running.withHoldDownReason(null));
         }
-        if (isStopInEffect(running)) {
-            return new PendingWork.Maintenance(
-                    describeStop(node.label(), running), running.kind() == OperationKind.GUARD);
-        }
-        // The quorum may be permanently lost, so a rebuild must still be accepted.
-        return new PendingWork.MemberUnhealthy(readError.getMessage());
+        return notStarted;
     }
 
     /**
@@ -296,10 +317,6 @@ final class CrashRecovery {
      */
     private Optional<PendingWork> startOrHoldDown(OperationCheckpoint checkpoint, String memberLabel) {
         String holdDownReason = checkpoint.holdDownReason();
-        // Keep etcd stopped even if the preflight now passes, because the operator may still be restoring data.
-        if (holdDownReason != null && !isKnownToBeUp()) {
-            return Optional.of(holdDown(memberLabel, holdDownReason));
-        }
         UnitState state = hasStartedEtcd(checkpoint) ? readUnitState().orElse(null) : null;
         if (state != null && !state.isDown()) {
             // A start request would cancel an operator's stop job.
@@ -352,14 +369,17 @@ final class CrashRecovery {
     }
 
     private PendingWork pendingExternalStop(String memberLabel) {
-        return new PendingWork.Maintenance(Notice.of(memberLabel + " was stopped externally before it became healthy.")
-                .withDetail("No other member can be stopped until this one is started.")
-                .withNext(unit.spelling().spell(Steps.START)));
+        return new PendingWork.Unfinished(
+                MemberState.STOPPED,
+                Notice.of(memberLabel + " was stopped externally before it became healthy.")
+                        .withDetail("No other member can be stopped until this one is started.")
+                        .withNext(unit.spelling().spell(Steps.START)));
     }
 
     private PendingWork holdDown(String memberLabel, String reason) {
         timer.disarm();
-        return new PendingWork.Maintenance(OperationRun.holdDownNotice(memberLabel, List.of(reason), unit.spelling()));
+        return new PendingWork.Unfinished(
+                MemberState.HELD_DOWN, OperationRun.holdDownNotice(memberLabel, List.of(reason), unit.spelling()));
     }
 
     /**
@@ -411,9 +431,9 @@ final class CrashRecovery {
             // If a previous stop keeps the member down, a start request must be accepted, because the quorum may depend
             // on this member.
             return replacement.keepsMemberDown()
-                    ? new PendingWork.Maintenance(
-                            notice.withNext(unit.spelling().spell(Steps.START)))
-                    : new PendingWork.MemberUnhealthy(notice);
+                    ? new PendingWork.Unfinished(
+                            MemberState.STOPPED, notice.withNext(unit.spelling().spell(Steps.START)))
+                    : new PendingWork.Unfinished(MemberState.PREPARING_CHANGE, notice);
         }
     }
 
@@ -442,15 +462,16 @@ final class CrashRecovery {
             return complete(state, true);
         }
         if (idle == null || !idle.isActive()) {
-            return new PendingWork.Maintenance(
-                    notice.withNext(unit.spelling().spell(Steps.START)), /* guarded= */ true);
+            return new PendingWork.Unfinished(
+                    MemberState.GUARDED_RESTART, notice.withNext(unit.spelling().spell(Steps.START)));
         }
         List<GateView> failedGates = lifecycle
                 .newResumedStart(state.node(), state.running(), timer, new LoggingListener())
                 .awaitHealthyWithoutStart(time.after(PASS_TIMEOUT));
         boolean verified = failedGates.isEmpty();
         if (!verified && !StartGates.isMismatch(failedGates)) {
-            return new PendingWork.Maintenance(notice.withDetail(Gate.summary(failedGates)), /* guarded= */ true);
+            return new PendingWork.Unfinished(
+                    MemberState.GUARDED_RESTART, notice.withDetail(Gate.summary(failedGates)));
         }
         // A job that was queued during the verification is still blocked, because its guard operation runs on this
         // thread.
@@ -478,14 +499,15 @@ final class CrashRecovery {
         // Checkpoint the start phase. Otherwise, if etcd restarts before it is healthy, the stop would appear to have
         // taken effect.
         store.tryWrite(stop.withPhase(Phase.START));
-        return startAndVerify(state);
+        return startAndVerify(state, MemberState.STARTING);
     }
 
-    private PendingWork keepStopped(StoredState state) {
+    private PendingWork keepStopped(StoredState state, MemberState stopped) {
         OperationCheckpoint stop = state.running();
         if (stop == null) {
             Disruption disruption = Objects.requireNonNull(state.disruption());
             return pendingMaintenance(
+                    stopped,
                     disruption,
                     Notice.of(disruption.describe()).withNext(unit.spelling().spell(Steps.START)));
         }
@@ -495,7 +517,8 @@ final class CrashRecovery {
         Notice notice = describeStop(state.node().label(), stop);
         StoredDisruption record = state.record();
         if (record == null) {
-            return new PendingWork.Maintenance(
+            return new PendingWork.Unfinished(
+                    stopped,
                     stop.isStopForRebuild()
                             ? notice
                             : notice.withDetail("The disruption record was removed, so other members can be stopped."));
@@ -504,7 +527,7 @@ final class CrashRecovery {
                 && record.disruption().phase() != Phase.STOPPED) {
             completeRecord(record);
         }
-        return pendingMaintenance(record.disruption(), notice);
+        return pendingMaintenance(stopped, record.disruption(), notice);
     }
 
     /**
@@ -519,9 +542,10 @@ final class CrashRecovery {
         }
     }
 
-    private PendingWork pendingMaintenance(Disruption stop, Notice notice) {
-        boolean startedExternally = stop.kind() == OperationKind.STOP && isKnownToBeUp();
-        return new PendingWork.Maintenance(
+    private PendingWork pendingMaintenance(MemberState stopped, Disruption record, Notice notice) {
+        boolean startedExternally = record.plannedState() == MemberState.STOPPED && isKnownToBeUp();
+        return new PendingWork.Unfinished(
+                stopped,
                 startedExternally
                         ? notice.withDetail("etcd is running because it was started outside the agent.")
                         : notice);
@@ -532,7 +556,7 @@ final class CrashRecovery {
             return Notice.of(
                     memberLabel + " has been stopped for a restore or rebuild since " + stop.startedAt() + ".");
         }
-        Notice notice = stop.kind().isMaintenanceStop()
+        Notice notice = stop.plannedState() != MemberState.REBOOTING
                 ? Notice.of(memberLabel + " was stopped for maintenance at " + stop.startedAt() + ".")
                         .withNext(unit.spelling().spell(Steps.START))
                 : Notice.of(memberLabel + " has held the reboot lock since " + stop.startedAt() + ".")
@@ -560,44 +584,61 @@ final class CrashRecovery {
 
     // Verification and cleanup
 
-    private PendingWork startAndVerify(StoredState state) throws OperationStoreException, InterruptedException {
-        MemberStart start = lifecycle.newResumedStart(state.node(), state.running(), timer, new LoggingListener());
-        Deadline deadline = time.after(PASS_TIMEOUT);
-        // A defragmentation never stops etcd, so etcd is started only if it has crashed. The record is kept until the
-        // member is healthy, because etcd continues to defragment after an agent crash.
-        Disruption disruption = state.disruption();
-        boolean onlyDefragmented = !state.mayHaveStoppedEtcd() && disruption != null && disruption.isDefragmentation();
-        if (!onlyDefragmented) {
-            timer.ensureStarted();
+    private PendingWork startAndVerify(StoredState stored, MemberState state)
+            throws OperationStoreException, InterruptedException {
+        timer.ensureStarted();
+        List<GateView> failedGates = awaitHealthy(stored, /* onlyIfCrashed= */ hasStartedEtcd(stored.running()));
+        if (isFinal(failedGates)) {
+            return completeVerification(stored, failedGates);
         }
-        List<GateView> failedGates = onlyDefragmented || hasStartedEtcd(state.running())
-                ? start.awaitHealthy(deadline)
-                : start.startAndAwaitHealthy(deadline);
-        if (start.hasAttemptedStart()) {
-            startedOperationId = null;
+        return new PendingWork.Unfinished(
+                state,
+                Notice.of(stored.node().label() + " is not healthy yet. The agent retries a failed start by itself.")
+                        .withDetail(Gate.summary(failedGates))
+                        .withNext(unit.spelling().spell(Steps.AWAIT_AGENT)));
+    }
+
+    /** Keeps the record until the member is healthy, because etcd goes on defragmenting after a crash of the agent. */
+    private PendingWork awaitDefragmentation(StoredState stored) throws OperationStoreException, InterruptedException {
+        List<GateView> failedGates = awaitHealthy(stored, /* onlyIfCrashed= */ true);
+        if (isFinal(failedGates)) {
+            return completeVerification(stored, failedGates);
         }
-        if (failedGates.isEmpty()) {
-            return complete(state, true);
-        }
-        String label = state.node().label();
-        if (StartGates.isMismatch(failedGates)) {
-            log.error("{} is up but failed its verification: {}", label, Gate.summary(failedGates));
-            return complete(state, false);
-        }
-        if (!onlyDefragmented) {
-            return new PendingWork.MemberUnhealthy(
-                    Notice.of(label + " is not healthy yet. The agent retries a failed start by itself.")
-                            .withDetail(Gate.summary(failedGates))
-                            .withNext(unit.spelling().spell(Steps.AWAIT_AGENT)));
-        }
+        String label = stored.node().label();
         if (readUnitState().filter(this::isStoppedExternally).isPresent()) {
             return pendingExternalStop(label);
         }
-        return new PendingWork.MemberUnhealthy(
+        return new PendingWork.Unfinished(
+                MemberState.DEFRAGMENTING,
                 Notice.of(label + " has been unhealthy since its defragmentation began (operation "
-                                + Objects.requireNonNull(disruption).operation() + ").")
+                                + Objects.requireNonNull(stored.disruption()).operation() + ").")
                         .withDetail(Gate.summary(failedGates))
                         .withDetail("The disruption record is kept until the member is healthy."));
+    }
+
+    /** Starts etcd as needed, and returns the start gates that still fail at the end of this pass. */
+    private List<GateView> awaitHealthy(StoredState stored, boolean onlyIfCrashed) throws InterruptedException {
+        MemberStart start = lifecycle.newResumedStart(stored.node(), stored.running(), timer, new LoggingListener());
+        Deadline deadline = time.after(PASS_TIMEOUT);
+        List<GateView> failedGates =
+                onlyIfCrashed ? start.awaitHealthy(deadline) : start.startAndAwaitHealthy(deadline);
+        if (start.hasAttemptedStart()) {
+            startedOperationId = null;
+        }
+        return failedGates;
+    }
+
+    /** Returns whether more waiting would change nothing. */
+    private static boolean isFinal(List<GateView> failedGates) {
+        return failedGates.isEmpty() || StartGates.isMismatch(failedGates);
+    }
+
+    private PendingWork completeVerification(StoredState stored, List<GateView> failedGates)
+            throws OperationStoreException {
+        if (!failedGates.isEmpty()) {
+            log.error("{} is up but failed its verification: {}", stored.node().label(), Gate.summary(failedGates));
+        }
+        return complete(stored, failedGates.isEmpty());
     }
 
     /**
@@ -622,11 +663,8 @@ final class CrashRecovery {
         }
         OperationCheckpoint running = state.running();
         if (running != null) {
-            OperationOutcome outcome = CrashRecoveryPolicy.outcome(
-                    running,
-                    verified,
-                    isFromPreviousBoot(running),
-                    readUnitState().flatMap(UnitState::invocationId));
+            OperationOutcome outcome = running.outcomeAfterInterruption(
+                    verified, isEndedByBoot(running), readUnitState().flatMap(UnitState::invocationId));
             store.write(
                     outcome == OperationOutcome.COMPLETED
                             ? running.withPhase(Phase.CLEANUP).end(OperationState.SUCCEEDED, outcome)
@@ -635,8 +673,11 @@ final class CrashRecovery {
         return new PendingWork.None();
     }
 
-    private boolean isFromPreviousBoot(OperationCheckpoint checkpoint) {
-        return bootIdSource.hasRebootedSince(checkpoint.bootId());
+    /** Asks for the boot only where it matters, because that takes a call to systemd. */
+    private boolean isEndedByBoot(OperationCheckpoint checkpoint) {
+        return checkpoint.isRunning()
+                && checkpoint.plannedState().endsWithBoot()
+                && bootIdSource.hasRebootedSince(checkpoint.bootId());
     }
 
     /** Starts etcd if the disruption record shows that it should be running, and otherwise leaves it unchanged. */
@@ -649,9 +690,11 @@ final class CrashRecovery {
             if (record == null || record.disruption().isKeepingMemberDown()) {
                 return;
             }
-            if (record.disruption().isDefragmentation()
-                    || startIfSafe(record.disruption().operation())) {
-                startAndVerify(new StoredState(node, null, record));
+            StoredState stored = new StoredState(node, null, record);
+            if (record.disruption().plannedState() == MemberState.DEFRAGMENTING) {
+                awaitDefragmentation(stored);
+            } else if (startIfSafe(record.disruption().operation())) {
+                startAndVerify(stored, MemberState.STARTING);
             }
         } catch (CoordinationException | OperationStoreException e) {
             log.warn("{}", e.getMessage());

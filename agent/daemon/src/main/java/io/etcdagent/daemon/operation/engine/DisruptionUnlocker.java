@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.operation.engine;
 
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -18,7 +20,6 @@ import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.UnlockRequest;
 import java.util.Optional;
@@ -121,26 +122,28 @@ public final class DisruptionUnlocker {
     }
 
     private void refuseIfStillDisrupted(Disruption disruption, String label) throws RequestRefusedException {
-        if (disruption.kind().isMaintenanceStop()) {
-            throw refusal(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
-                    .withNext(localEtcd.spelling().spell(Steps.START)));
-        }
-        if (disruption.kind() == OperationKind.REBOOT_LOCK
-                && operations.pendingWork() instanceof PendingWork.Maintenance maintenance) {
-            throw refusal(maintenance.notice());
-        }
-        if (!disruption.isDefragmentation()) {
-            if (operations.pendingWork() instanceof PendingWork.Cleanup cleanup) {
-                // The start below would interfere with the cleanup.
-                throw refusal(cleanup.notice().asCauseOf("The disruption record cannot be removed yet."));
-            }
-            try {
-                // Cancels a stop job that may still be queued in systemd.
-                starter.startOrFail();
-            } catch (UnitException e) {
-                throw refusal(Notice.of("Cannot determine whether " + label + " is about to be stopped.")
-                        .withDetail("Cannot start the unit: " + e.getMessage()));
-            }
+        PendingWork pending = operations.pendingWork();
+        Optional<Notice> obstacle = switch (disruption.plannedState()) {
+            case STOPPED, STOPPED_FOR_COMMAND, STOPPED_FOR_REBOOT, STOPPED_FOR_REBUILD, GUARDED_RESTART ->
+                Optional.of(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
+                        .withNext(localEtcd.spelling().spell(Steps.START)));
+            case REBOOTING ->
+                pending.intent() == Intent.KEEP_STOPPED
+                        ? Optional.of(pending.notice())
+                        : cancelQueuedStop(pending, label);
+            case DEFRAGMENTING -> Optional.empty();
+            case IDLE,
+                    PREPARING,
+                    RESTARTING,
+                    STARTING,
+                    HELD_DOWN,
+                    STOPPING,
+                    STOP_FAILED,
+                    PREPARING_CHANGE,
+                    CHANGING_MEMBERS -> cancelQueuedStop(pending, label);
+        };
+        if (obstacle.isPresent()) {
+            throw refusal(obstacle.get());
         }
         ClusterView cluster = observer.observeCluster();
         Optional<Member> member = localEtcd.node().map(LocalNode::member).flatMap(cluster::find);
@@ -151,10 +154,25 @@ public final class DisruptionUnlocker {
             Notice notice = Notice.of("The disruption record cannot be removed until the member is healthy.")
                     .withDetail(unhealthyReason.get());
             throw refusal(
-                    disruption.isDefragmentation()
+                    disruption.plannedState() == MemberState.DEFRAGMENTING
                             ? notice.withDetail("The member does not respond until its defragmentation has finished.")
                                     .withNext(NextStep.findCause())
                             : notice.withNext(localEtcd.spelling().spell(Steps.START)));
+        }
+    }
+
+    /** Starts etcd, which cancels a stop job that may still be queued in systemd. Returns why that is not possible. */
+    private Optional<Notice> cancelQueuedStop(PendingWork pending, String label) {
+        if (pending instanceof PendingWork.Cleanup) {
+            // The start would interfere with the cleanup.
+            return Optional.of(pending.notice().asCauseOf("The disruption record cannot be removed yet."));
+        }
+        try {
+            starter.startOrFail();
+            return Optional.empty();
+        } catch (UnitException e) {
+            return Optional.of(Notice.of("Cannot determine whether " + label + " is about to be stopped.")
+                    .withDetail("Cannot start the unit: " + e.getMessage()));
         }
     }
 }

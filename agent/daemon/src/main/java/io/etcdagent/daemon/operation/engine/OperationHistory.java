@@ -1,7 +1,9 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
 import io.etcdagent.daemon.host.files.AtomicFile;
@@ -15,7 +17,6 @@ import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import java.io.IOException;
@@ -228,7 +229,7 @@ public final class OperationHistory implements AutoCloseable {
             if (checkpoint.holdDownReason() != null) {
                 return OperationResult.of(OperationState.FAILED, pending.notice());
             }
-            return checkpoint.kind().needsExplicitStart() && pending instanceof PendingWork.Maintenance
+            return checkpoint.plannedState().awaitsStart() && pending.intent() == Intent.KEEP_STOPPED
                     ? OperationResult.of(OperationState.SUCCEEDED, pending.notice())
                     : OperationResult.of(
                             OperationState.RUNNING,
@@ -249,19 +250,17 @@ public final class OperationHistory implements AutoCloseable {
             case UNKNOWN ->
                 Notice.of(name + " was interrupted.").withDetail(interruption + " and has completed the cleanup.");
         };
-        if (outcome == OperationOutcome.COMPLETED
-                && (checkpoint.kind() == OperationKind.STOP_FOR_COMMAND
-                        || checkpoint.kind() == OperationKind.STOP_FOR_UPGRADE)) {
+        if (outcome == OperationOutcome.COMPLETED && checkpoint.plannedState() == MemberState.STOPPED_FOR_COMMAND) {
             notice = notice.withDetail("The boot has ended the command, which may not have finished.");
         }
         return OperationResult.of(checkpoint.state(), notice);
     }
 
     private static String describeCompletion(OperationView operation, OperationCheckpoint checkpoint) {
-        if (checkpoint.kind().endsWithBoot()) {
+        if (checkpoint.plannedState().endsWithBoot()) {
             return operation.memberName() + " was rebooted and is healthy.";
         }
-        return operation.kind() == OperationKind.GUARD
+        return checkpoint.plannedState() == MemberState.GUARDED_RESTART
                 ? "systemd's job for " + operation.memberName() + " has ended."
                 : operation.kind().displayName() + " succeeded before the agent was restarted.";
     }

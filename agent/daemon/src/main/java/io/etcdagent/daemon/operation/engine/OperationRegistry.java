@@ -5,6 +5,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.request.Retention;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.OperationView;
 import java.util.ArrayDeque;

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.state;
 
 import io.avaje.jsonb.Json;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.PhaseRules;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -40,6 +41,7 @@ import org.jspecify.annotations.Nullable;
  * @param requestId see {@link OperationRequest#requestId}
  * @param subject see {@link OperationRequest#subject}
  * @param failure see {@link OperationRequest#failure}
+ * @param offline true if a defragmentation stops etcd for its work
  */
 @Json
 @RecordBuilder
@@ -70,7 +72,8 @@ public record OperationCheckpoint(
         boolean allowOutage,
         @Nullable String requestId,
         @Nullable String subject,
-        @Nullable String failure) {
+        @Nullable String failure,
+        @Nullable Boolean offline) {
 
     private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
@@ -132,15 +135,44 @@ public record OperationCheckpoint(
         return toBuilder().previous(null).phase(newPhase).build();
     }
 
-    /**
-     * Returns the checkpoint of a defragmentation that stops etcd, which crash recovery and the other agents treat as a
-     * restart. Only the reason tells operators what it is for.
-     */
-    public OperationCheckpoint asRestart() {
+    /** Returns the checkpoint of a defragmentation that stops etcd. The reason tells other hosts what that is for. */
+    public OperationCheckpoint withOfflineWork() {
         return toBuilder()
-                .kind(OperationKind.RESTART)
+                .offline(true)
                 .reason(reason.isEmpty() ? "defragmentation" : reason)
                 .build();
+    }
+
+    /** Returns the checkpoint once the host has booted, which ends some stops. */
+    public OperationCheckpoint afterBoot() {
+        return plannedState().endsWithBoot() && mayHaveStoppedEtcd() ? withPhase(Phase.START) : this;
+    }
+
+    /** Returns the state that the operation brings about once it is past its checks. */
+    public MemberState plannedState() {
+        return Boolean.TRUE.equals(offline) ? MemberState.RESTARTING : MemberState.plannedBy(kind);
+    }
+
+    /** Returns the state as far as the checkpoint tells. {@link MemberStates} has the whole answer. */
+    public MemberState storedState() {
+        if (!isRunning()) {
+            return MemberState.IDLE;
+        }
+        MemberState planned = plannedState().at(phase);
+        return holdDownReason != null && !planned.isChange() ? MemberState.HELD_DOWN : planned;
+    }
+
+    /**
+     * Returns the kind for the disruption record. Its format tells only whether etcd is stopped, and whether a start or a
+     * boot ends that.
+     */
+    public OperationKind recordedKind() {
+        return switch (plannedState()) {
+            case RESTARTING -> OperationKind.RESTART;
+            case STOPPED_FOR_COMMAND -> OperationKind.STOP;
+            case STOPPED_FOR_REBOOT -> OperationKind.REBOOT_LOCK;
+            default -> kind;
+        };
     }
 
     /** Ends the operation. The state and the outcome change together, so that a crash cannot separate them. */
@@ -204,14 +236,47 @@ public record OperationCheckpoint(
 
     /** Returns the outcome if this is the finished restart of the given invocation of etcd. */
     public Optional<OperationOutcome> findOutcomeOfRestart(String invocationId) {
-        return kind == OperationKind.RESTART && invocationId.equals(previousInvocationId)
+        return plannedState() == MemberState.RESTARTING && invocationId.equals(previousInvocationId)
                 ? findOutcome()
                 : Optional.empty();
     }
 
     /** Returns whether this is a restart that is past an {@linkplain #afterIneffectiveStop effective} stop. */
     public boolean hasStoppedForRestart() {
-        return kind == OperationKind.RESTART && previousInvocationId != null && PhaseRules.isAfterStop(phase);
+        return plannedState() == MemberState.RESTARTING
+                && previousInvocationId != null
+                && PhaseRules.isAfterStop(phase);
+    }
+
+    /**
+     * Returns what an interrupted operation has done, once nothing remains to be done for it.
+     *
+     * @param verified false if the member has different peers or older data than before
+     * @param rebooted whether the host has rebooted since the operation began
+     * @param invocationId the current invocation of etcd, or empty if it is unknown
+     */
+    public OperationOutcome outcomeAfterInterruption(
+            boolean verified, boolean rebooted, Optional<String> invocationId) {
+        MemberState planned = plannedState();
+        if (planned.at(phase) == MemberState.PREPARING) {
+            return OperationOutcome.NO_EFFECT;
+        }
+        // A phase is written before it starts, so only the unit shows whether the stop has happened.
+        boolean stopping = planned == MemberState.RESTARTING
+                && phase == Phase.STOP
+                && previousInvocationId != null
+                && invocationId.isPresent();
+        if (stopping && invocationId.equals(Optional.ofNullable(previousInvocationId))) {
+            return OperationOutcome.NO_EFFECT;
+        }
+        if (!verified) {
+            return OperationOutcome.FAILED_VERIFICATION;
+        }
+        // These were not cut short: a guarded stop leaves the start of etcd to systemd, and a reboot to the next boot.
+        if (planned == MemberState.GUARDED_RESTART || (planned.endsWithBoot() && rebooted)) {
+            return OperationOutcome.COMPLETED;
+        }
+        return stopping || hasStoppedForRestart() ? OperationOutcome.RESTARTED : OperationOutcome.UNKNOWN;
     }
 
     /** Returns whether this is a stop that is still in effect, and the request is the next step of the same caller. */
@@ -230,7 +295,9 @@ public record OperationCheckpoint(
 
     /** Returns whether the operation is unfinished and may have stopped etcd. */
     public boolean mayHaveStoppedEtcd() {
-        return isRunning() && PhaseRules.mayHaveStoppedEtcd(kind, phase);
+        return isRunning()
+                && (plannedState() == MemberState.RESTARTING || !kind.leavesEtcdRunning())
+                && PhaseRules.hasReachedStop(phase);
     }
 
     /** Returns the unfinished operation that the next checkpoint must preserve: this one or the previous one. */
@@ -246,7 +313,8 @@ public record OperationCheckpoint(
 
     /** Returns whether this is a stop or a reboot lock that may be in effect and must be ended by a start. */
     public boolean needsExplicitStart() {
-        return isRunning() && PhaseRules.needsExplicitStart(kind, phase);
+        MemberState stage = plannedState().at(phase);
+        return isRunning() && (stage.awaitsStart() || stage == MemberState.STOPPING);
     }
 
     /**
@@ -257,22 +325,23 @@ public record OperationCheckpoint(
         if (isUncommittedMembershipChange()) {
             return previous != null && previous.keepsMemberDown();
         }
-        return (needsExplicitStart() && kind.isMaintenanceStop()) || (isRunning() && holdDownReason != null);
+        return (needsExplicitStart() && plannedState() != MemberState.REBOOTING)
+                || (isRunning() && holdDownReason != null);
     }
 
     /** Returns whether this is a running membership change that is past its point of no return. */
     public boolean isCommittedMembershipChange() {
-        return isRunning() && PhaseRules.isCommittedMembershipChange(kind, phase);
+        return storedState() == MemberState.CHANGING_MEMBERS;
     }
 
     /** Returns whether this is a stop for a rebuild on another host that is still in effect. */
     public boolean isStopForRebuild() {
-        return isRunning() && kind == OperationKind.STOP_FOR_REBUILD;
+        return isRunning() && plannedState() == MemberState.STOPPED_FOR_REBUILD;
     }
 
     /** Returns whether this is a running membership change that can still be undone. */
     public boolean isUncommittedMembershipChange() {
-        return isRunning() && kind.changesMembership() && !isCommittedMembershipChange();
+        return storedState() == MemberState.PREPARING_CHANGE;
     }
 
     /** Returns the suffix for the data that this operation moves aside: the old member's ID and the start time. */

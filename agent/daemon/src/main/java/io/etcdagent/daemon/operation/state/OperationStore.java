@@ -1,10 +1,8 @@
 package io.etcdagent.daemon.operation.state;
 
-import io.etcdagent.daemon.cluster.coordination.PhaseRules;
 import io.etcdagent.daemon.cluster.view.LastOperation;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
-import io.etcdagent.protocol.OperationState;
 import java.util.Optional;
 import java.util.Set;
 import org.slf4j.LoggerFactory;
@@ -40,12 +38,17 @@ public interface OperationStore {
 
     /** Returns a summary of the checkpoint, or empty if it is missing or unreadable. */
     default Optional<LastOperation> lastOperation() {
+        return find().map(checkpoint -> new LastOperation(
+                checkpoint.plannedState(),
+                checkpoint.state(),
+                checkpoint.phase(),
+                Optional.ofNullable(checkpoint.previousInvocationId())));
+    }
+
+    /** Returns the checkpoint, or empty if it is missing or unreadable. Crash recovery reports the latter. */
+    default Optional<OperationCheckpoint> find() {
         try {
-            return read().map(checkpoint -> new LastOperation(
-                    checkpoint.kind(),
-                    checkpoint.state(),
-                    checkpoint.phase(),
-                    Optional.ofNullable(checkpoint.previousInvocationId())));
+            return read();
         } catch (OperationStoreException e) {
             LoggerFactory.getLogger(OperationStore.class).debug("{}", e.getMessage());
             return Optional.empty();
@@ -68,12 +71,10 @@ public interface OperationStore {
 
     /** Returns the report without the findings that are expected while a recovery or a rebuild is running. */
     default PreflightReport withoutExpectedFindings(PreflightReport report) {
-        LastOperation operation =
-                report.findings().isEmpty() ? null : lastOperation().orElse(null);
+        OperationCheckpoint operation = report.findings().isEmpty() ? null : find().orElse(null);
         if (operation == null
-                || operation.state() != OperationState.RUNNING
-                || !operation.kind().createsNewMember()
-                || !PhaseRules.isCommittedMembershipChange(operation.kind(), operation.phase())) {
+                || !operation.isCommittedMembershipChange()
+                || !operation.kind().createsNewMember()) {
             return report;
         }
         // The new data has new IDs. A rebuilt cluster replaces the old one, and its backup may be of any version.

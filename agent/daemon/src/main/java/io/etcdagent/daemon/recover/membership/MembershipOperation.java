@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.recover.membership;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -135,7 +136,8 @@ abstract class MembershipOperation extends ResumableOperation {
             return Optional.empty();
         }
         // The quorum may be permanently lost, so a rebuild must still be accepted.
-        return Optional.of(new PendingWork.MemberUnhealthy(
+        return Optional.of(new PendingWork.Unfinished(
+                MemberState.CHANGING_MEMBERS,
                 Notice.of(run.request().kind().displayName() + " is waiting for a quorum.")
                         .withNext(NextStep.here("To check the cluster", Show.CAUSE))));
     }

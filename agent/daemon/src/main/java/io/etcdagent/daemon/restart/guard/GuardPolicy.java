@@ -13,7 +13,6 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
-import io.etcdagent.protocol.OperationKind;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
@@ -202,13 +201,27 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
      * until the other services have stopped, so the other member's gates would not notice that it is going down.
      */
     private boolean mustAwait(Disruption record, Duration age, Job job) {
-        boolean outlastsLock = record.kind() == OperationKind.GUARD || record.kind() == OperationKind.REBOOT_LOCK;
         // The record of a member that stays up belongs to an agent that cannot remove it.
         boolean up = otherVoters().stream().anyMatch(voter -> record.isFor(voter) && !isDown(cluster, voter));
-        Duration timeout = up && record.kind() == OperationKind.GUARD ? RESTART_TIMEOUT : REBOOT_TIMEOUT;
-        // The start that ends a maintenance restarts an etcd that another program has started early, and takes no lock.
-        boolean mayStopAgain = up && record.kind() == OperationKind.STOP;
-        return (outlastsLock || mayStopAgain || job == Job.REBOOT) && age.compareTo(timeout) < 0;
+        Duration timeout = switch (record.plannedState()) {
+            case GUARDED_RESTART -> up ? RESTART_TIMEOUT : REBOOT_TIMEOUT;
+            case REBOOTING, STOPPED_FOR_REBOOT -> REBOOT_TIMEOUT;
+            // The start that ends a maintenance restarts an etcd that another program has started early, and takes no
+            // lock.
+            case STOPPED, STOPPED_FOR_COMMAND -> up || job == Job.REBOOT ? REBOOT_TIMEOUT : Duration.ZERO;
+            case IDLE,
+                    PREPARING,
+                    DEFRAGMENTING,
+                    RESTARTING,
+                    STARTING,
+                    HELD_DOWN,
+                    STOPPING,
+                    STOP_FAILED,
+                    STOPPED_FOR_REBUILD,
+                    PREPARING_CHANGE,
+                    CHANGING_MEMBERS -> job == Job.REBOOT ? REBOOT_TIMEOUT : Duration.ZERO;
+        };
+        return age.compareTo(timeout) < 0;
     }
 
     /**

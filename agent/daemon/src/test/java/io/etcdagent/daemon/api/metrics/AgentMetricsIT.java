@@ -6,6 +6,7 @@ import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.backup.Backups.BackupStatus;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.model.Quota;
@@ -109,7 +110,7 @@ class AgentMetricsIT {
 
     @Test
     void writePendingWork_maintenance_reportsOnlyThatState() {
-        AgentMetrics.writePendingWork(page, new PendingWork.Maintenance(Notice.of("stopped")));
+        AgentMetrics.writePendingWork(page, new PendingWork.Unfinished(MemberState.STOPPED, Notice.of("stopped")));
 
         assertEquals(1, parsePage().value("etcd_agent_pending_work", "state", "maintenance"));
         assertEquals(0, parsePage().value("etcd_agent_pending_work", "state", "cleanup"));

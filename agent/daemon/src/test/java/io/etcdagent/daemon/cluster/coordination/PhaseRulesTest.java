@@ -2,6 +2,8 @@ package io.etcdagent.daemon.cluster.coordination;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import io.etcdagent.daemon.operation.engine.EngineFixture;
+import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.util.Arrays;
@@ -87,18 +89,14 @@ class PhaseRulesTest {
             Phase phase = row.phase();
             List<Boolean> columns = row.columns();
             String name = phase.name();
+            OperationCheckpoint checkpoint = EngineFixture.checkpoint(kind, phase, null);
             assertEquals(columns.get(online ? 0 : 2), PhaseRules.mayHaveAffectedEtcd(kind, phase), name);
             assertEquals(columns.get(1), PhaseRules.mayHaveArmedTimer(phase), name);
-            assertEquals(!online && columns.get(2), PhaseRules.mayHaveStoppedEtcd(kind, phase), name);
+            assertEquals(!online && columns.get(2), checkpoint.mayHaveStoppedEtcd(), name);
             assertEquals(columns.get(3), PhaseRules.isAfterStop(phase), name);
+            assertEquals(EXPLICIT_START_KINDS.contains(kind) && columns.get(4), checkpoint.needsExplicitStart(), name);
             assertEquals(
-                    EXPLICIT_START_KINDS.contains(kind) && columns.get(4),
-                    PhaseRules.needsExplicitStart(kind, phase),
-                    name);
-            assertEquals(
-                    REPLACEMENT_KINDS.contains(kind) && columns.get(5),
-                    PhaseRules.isCommittedMembershipChange(kind, phase),
-                    name);
+                    REPLACEMENT_KINDS.contains(kind) && columns.get(5), checkpoint.isCommittedMembershipChange(), name);
             assertEquals(
                     !online && kind != OperationKind.LEAVE && columns.get(6),
                     PhaseRules.hasReachedStart(kind, phase),

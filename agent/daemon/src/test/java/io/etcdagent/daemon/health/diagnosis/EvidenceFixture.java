@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.Detail.Suspicion;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -38,7 +39,6 @@ import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.NextStep;
-import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import java.nio.file.Path;
@@ -264,14 +264,14 @@ public final class EvidenceFixture {
 
     EvidenceFixture stoppedForMaintenance() {
         lastOperation = Optional.of(
-                new LastOperation(OperationKind.STOP, OperationState.RUNNING, Phase.STOPPED, Optional.empty()));
+                new LastOperation(MemberState.STOPPED, OperationState.RUNNING, Phase.STOPPED, Optional.empty()));
         return this;
     }
 
     EvidenceFixture restarting() {
         intent = Intent.KEEP_RUNNING;
         lastOperation = Optional.of(
-                new LastOperation(OperationKind.RESTART, OperationState.RUNNING, Phase.VERIFY, Optional.empty()));
+                new LastOperation(MemberState.RESTARTING, OperationState.RUNNING, Phase.VERIFY, Optional.empty()));
         return this;
     }
 

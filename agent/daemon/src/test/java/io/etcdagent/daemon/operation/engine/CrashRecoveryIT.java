@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertInstanceOf;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.coordination.VersionedJson;
@@ -106,14 +107,14 @@ class CrashRecoveryIT {
     void reconcile_consecutiveOutages_disarmsAndRearmsTimer() throws Exception {
         CrashRecovery crashRecovery = newCrashRecovery();
         simulateCrashDuringVerify();
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+        assertEquals(Intent.KEEP_RUNNING, reconcile(crashRecovery).intent());
         memberHealthy = true;
         assertEquals(new PendingWork.None(), reconcile(crashRecovery));
         assertEquals(1, unit.disarmCount());
 
         memberHealthy = false;
         simulateCrashDuringVerify();
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+        assertEquals(Intent.KEEP_RUNNING, reconcile(crashRecovery).intent());
         assertEquals(2, unit.armTimes().size());
 
         // The member was recovered externally.
@@ -195,12 +196,12 @@ class CrashRecoveryIT {
         unit.stopAndRefuseStarts();
         unit.setPreflight(PreflightFinding.Kind.VERSION_SKEW);
 
-        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
+        assertEquals(Intent.KEEP_STOPPED, reconcile(newCrashRecovery()).intent());
         assertEquals(1, unit.disarmCount());
 
         // The operator may not have finished the repair.
         unit.setPreflight();
-        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
+        assertEquals(Intent.KEEP_STOPPED, reconcile(newCrashRecovery()).intent());
         assertEquals(0, unit.startCount());
         assertEquals(List.of(), unit.armTimes());
         assertTrue(fixture.hasRecord());
@@ -269,7 +270,7 @@ class CrashRecoveryIT {
     void reconcile_unhealthyAfterDefragmentation_allowsRecovery() throws Exception {
         simulateCrash(OperationKind.DEFRAGMENT, Phase.VERIFY);
 
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(newCrashRecovery()));
+        assertEquals(Intent.KEEP_RUNNING, reconcile(newCrashRecovery()).intent());
 
         assertEquals(0, unit.startCount());
         assertTrue(fixture.hasRecord());
@@ -281,7 +282,7 @@ class CrashRecoveryIT {
         simulateCrash(OperationKind.STOP, Phase.STOP);
         unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Maintenance.class, reconcile(crashRecovery));
+        assertEquals(Intent.KEEP_STOPPED, reconcile(crashRecovery).intent());
 
         assertEquals(0, unit.startCount());
 
@@ -306,11 +307,11 @@ class CrashRecoveryIT {
     void reconcile_autoRestartAfterRevertedStop_staysReverted() throws Exception {
         store.checkpoint = Optional.of(checkpoint(OperationKind.STOP, Phase.STOP, "run-2"));
         CrashRecovery crashRecovery = newCrashRecovery();
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+        assertEquals(Intent.KEEP_RUNNING, reconcile(crashRecovery).intent());
 
         unit.autoRestart();
 
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+        assertEquals(Intent.KEEP_RUNNING, reconcile(crashRecovery).intent());
     }
 
     /** The result must be {@code Maintenance} even if the checkpoint cannot be written, or a start would be refused. */
@@ -320,7 +321,7 @@ class CrashRecoveryIT {
         store.full = true;
         unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
+        assertEquals(Intent.KEEP_STOPPED, reconcile(newCrashRecovery()).intent());
     }
 
     /** Leaves the checkpoint and the record of version 0.5.0 in its phase "hook". */
@@ -365,7 +366,7 @@ class CrashRecoveryIT {
         store.checkpoint = store.checkpoint.filter(checkpoint -> hasCheckpoint);
         unit.stopAndRefuseStarts();
 
-        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
+        assertEquals(Intent.KEEP_STOPPED, reconcile(newCrashRecovery()).intent());
 
         assertEquals(0, unit.startCount());
         assertTrue(fixture.hasRecord());
@@ -376,12 +377,12 @@ class CrashRecoveryIT {
         CrashRecovery crashRecovery = newCrashRecovery();
         simulateCrash(OperationKind.REBOOT_LOCK, Phase.STOPPED);
         memberHealthy = true;
-        assertInstanceOf(PendingWork.Maintenance.class, reconcile(crashRecovery));
+        assertEquals(Intent.KEEP_STOPPED, reconcile(crashRecovery).intent());
         assertEquals(0, unit.startCount());
 
         memberHealthy = false;
         store.checkpoint = Optional.of(checkpoint(OperationKind.REBOOT_LOCK, Phase.STOPPED, "run-1", "previous-boot"));
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+        assertEquals(Intent.KEEP_RUNNING, reconcile(crashRecovery).intent());
         memberHealthy = true;
 
         assertEquals(new PendingWork.None(), reconcile(crashRecovery));
@@ -396,7 +397,7 @@ class CrashRecoveryIT {
         simulateCrash(OperationKind.REBOOT_LOCK, Phase.STOPPED);
         fixture.writeRecord(OperationKind.REBOOT_LOCK, Phase.RECORD);
 
-        assertInstanceOf(PendingWork.Maintenance.class, reconcile(newCrashRecovery()));
+        assertEquals(Intent.KEEP_STOPPED, reconcile(newCrashRecovery()).intent());
 
         DisruptionRecord record =
                 fixture.newEngine(unit, this::observe, store, time).disruptionRecord();
@@ -408,7 +409,7 @@ class CrashRecoveryIT {
     void reconcile_interruptedRecoveryWithoutQuorum_startsEtcd() throws Exception {
         store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1"));
 
-        assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcileWithoutQuorum());
+        assertEquals(Intent.KEEP_RUNNING, reconcileWithoutQuorum().intent());
 
         assertEquals(1, unit.startCount());
     }
@@ -419,7 +420,7 @@ class CrashRecoveryIT {
         store.checkpoint = Optional.of(checkpoint(OperationKind.RECOVER, Phase.STOP, "run-1")
                 .withPrevious(checkpoint(OperationKind.STOP, Phase.STOPPED, "run-1")));
 
-        assertInstanceOf(PendingWork.Maintenance.class, reconcileWithoutQuorum());
+        assertEquals(Intent.KEEP_STOPPED, reconcileWithoutQuorum().intent());
 
         assertEquals(0, unit.startCount());
     }
@@ -522,7 +523,7 @@ class CrashRecoveryIT {
     private void reconcileFor(Duration duration, CrashRecovery crashRecovery) throws InterruptedException {
         long endNanos = now.get() + duration.toNanos();
         while (now.get() < endNanos) {
-            assertInstanceOf(PendingWork.MemberUnhealthy.class, reconcile(crashRecovery));
+            assertEquals(Intent.KEEP_RUNNING, reconcile(crashRecovery).intent());
             now.addAndGet(Duration.ofSeconds(1).toNanos());
         }
     }

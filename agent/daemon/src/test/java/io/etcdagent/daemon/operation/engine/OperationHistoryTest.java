@@ -7,6 +7,7 @@ import static io.etcdagent.daemon.operation.engine.EngineFixture.request;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationEvents;
@@ -140,9 +141,12 @@ final class OperationHistoryTest {
                 OperationState.RUNNING,
                 "finishing the operation",
                 interrupted,
-                new PendingWork.MemberUnhealthy("down"));
+                new PendingWork.Unfinished(MemberState.RESTARTING, Notice.of("down")));
         assertOutcome(
-                OperationState.SUCCEEDED, "is stopped", stop, new PendingWork.Maintenance(Notice.of("is stopped")));
+                OperationState.SUCCEEDED,
+                "is stopped",
+                stop,
+                new PendingWork.Unfinished(MemberState.STOPPED, Notice.of("is stopped")));
 
         // Only the latest operation has a checkpoint.
         OperationResult unknownResult =

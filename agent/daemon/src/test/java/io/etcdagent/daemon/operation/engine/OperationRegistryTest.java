@@ -9,6 +9,8 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.engine.OperationRegistry.TrackedOperation;
+import io.etcdagent.daemon.request.OperatorRequest;
+import io.etcdagent.daemon.request.Retention;
 import io.etcdagent.daemon.testing.FakeTime;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;

@@ -7,6 +7,7 @@ import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
@@ -173,7 +174,7 @@ class OperationsIT {
             Await.until(
                     "the operation is blocked",
                     TIMEOUT,
-                    () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
+                    () -> operations.pendingWork().intent() == Intent.KEEP_RUNNING);
 
             assertEquals(Optional.empty(), operations.current());
             assertEquals(
@@ -190,7 +191,7 @@ class OperationsIT {
             Await.until(
                     "the operation is blocked",
                     TIMEOUT,
-                    () -> operations.pendingWork() instanceof PendingWork.MemberUnhealthy);
+                    () -> operations.pendingWork().intent() == Intent.KEEP_RUNNING);
 
             assertEquals(Optional.empty(), operations.current());
             assertEquals(

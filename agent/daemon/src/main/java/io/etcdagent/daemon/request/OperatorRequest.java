@@ -1,4 +1,4 @@
-package io.etcdagent.daemon.operation.engine;
+package io.etcdagent.daemon.request;
 
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
@@ -20,7 +20,7 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /** The operations with which this agent has carried out one request of an operator. Performs no I/O. */
-final class OperatorRequest {
+public final class OperatorRequest {
 
     /** After how long a preparation counts as abandoned. Unlike a stop, it leaves nothing that must be completed. */
     private static final Duration MAX_PREPARATION_AGE = Duration.ofHours(2);
@@ -39,7 +39,7 @@ final class OperatorRequest {
      *
      * @param operations oldest first, as is the result
      */
-    static List<OperatorRequest> group(List<OperationView> operations) {
+    public static List<OperatorRequest> group(List<OperationView> operations) {
         List<OperatorRequest> requests = new ArrayList<>();
         Map<String, OperatorRequest> byId = new HashMap<>();
         OperatorRequest lastChange = null;
@@ -211,7 +211,7 @@ final class OperatorRequest {
         return last.kind() == OperationKind.STOP && last.awaitsStart() ? supersededAt : last.endedAt();
     }
 
-    HistoryEntry toEntry() {
+    public HistoryEntry toEntry() {
         OperationView first = operations.get(0);
         // The guard makes up a reason for the other agents.
         String reason = operations.stream()

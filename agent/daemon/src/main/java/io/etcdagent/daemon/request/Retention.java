@@ -1,6 +1,5 @@
-package io.etcdagent.daemon.operation.engine;
+package io.etcdagent.daemon.request;
 
-import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
@@ -15,15 +14,15 @@ import java.util.Optional;
  *
  * <p>Invariant: what has changed nothing has a limit of its own, and so never displaces a change.
  */
-final class Retention {
+public final class Retention {
 
-    static final int MAX_CHANGES = 100;
-    static final int MAX_WITHOUT_EFFECT = 20;
+    public static final int MAX_CHANGES = 100;
+    public static final int MAX_WITHOUT_EFFECT = 20;
 
     private Retention() {}
 
     /** Returns the operations to keep. */
-    static List<OperationView> select(List<OperationView> operations) {
+    public static List<OperationView> select(List<OperationView> operations) {
         List<OperationView> kept = new ArrayList<>();
         for (OperationView operation : operations) {
             if (operation.repetition() != null) {
@@ -70,7 +69,7 @@ final class Retention {
     }
 
     /** Returns the operation that has had no effect for the same cause, provided that nothing was changed since. */
-    static Optional<OperationView> findEarlierAttempt(List<OperationView> earlier, OperationView operation) {
+    public static Optional<OperationView> findEarlierAttempt(List<OperationView> earlier, OperationView operation) {
         for (int i = earlier.size() - 1;
                 i >= 0 && OperatorRequest.hadNoEffect(operation) && !OperatorRequest.isChange(earlier.get(i));
                 i--) {
@@ -86,6 +85,9 @@ final class Retention {
     }
 
     private static Optional<String> firstFailedGate(OperationView operation) {
-        return Gate.failed(operation.gates()).stream().map(GateView::name).findFirst();
+        return operation.gates().stream()
+                .filter(gate -> !gate.passed())
+                .map(GateView::name)
+                .findFirst();
     }
 }
