@@ -172,6 +172,39 @@ scenario_maintenance_local_client_killed() {
 }
 
 # Takes the ten minutes for which the client waits.
+# A unit that has failed stays so after 'systemctl stop', so only the agent's own stop can tell it.
+scenario_maintenance_stop_after_failed_restart() {
+    expected_down=(host2)
+    assert fail_restart_with Restart=no || return 1
+    assert output_contains 'etcd-agentctl stop' || return 1
+    assert exits_with 0 ctl host2 stop || return 1
+    stays_down_until_start
+}
+
+scenario_maintenance_systemctl_stop_after_failed_restart() {
+    expected_down=(host2)
+    assert fail_restart_with Restart=on-failure RestartSec=3 || return 1
+    assert on_host host2 systemctl stop etcd || return 1
+    assert await 30 health_mentions host2 'stopped externally' || return 1
+    stays_down_until_start
+}
+
+# fail_restart_with LINE…: etcd fails to start for as long as /run/broken exists, which no preflight can know.
+fail_restart_with() {
+    add_drop_in host2 etcd.service '[Unit]' StartLimitIntervalSec=0 '[Service]' "$@" 'ExecStartPre=/usr/bin/test ! -e /run/broken' &&
+        on_host host2 touch /run/broken && exits_with 1 ctl host2 restart
+}
+
+# A new agent answers only after its first pass of crash recovery, which would have started etcd.
+stays_down_until_start() {
+    assert on_host host2 sh -c 'rm /run/broken && systemctl restart etcd-agent' || return 1
+    assert exits_with 3 ctl host2 restart || return 1
+    assert on_host host2 sh -c '! systemctl -q is-active etcd etcd-agent-rescue.timer' || return 1
+    assert exits_with 3 ctl host3 restart || return 1
+    assert remove_drop_ins host2 etcd.service || return 1
+    assert exits_with 0 ctl host2 start
+}
+
 scenario_maintenance_host_stays_off() {
     local step
     expected_down=("${cluster_hosts[@]}")

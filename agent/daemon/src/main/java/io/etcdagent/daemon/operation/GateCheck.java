@@ -128,7 +128,7 @@ public final class GateCheck {
     }
 
     /** Evaluates the gates for {@link SafeStop#stopAgain}. The member's disruption record takes the place of the restart lock. */
-    List<GateView> checkRepeatedStop(GateStage stage, LocalNode node) {
+    public List<GateView> checkRepeatedStop(GateStage stage, LocalNode node) {
         List<GateView> gates = checkCluster(stage, collect(stage, (cluster, disruption) -> node.owns(disruption)));
         gates.removeIf(gate -> gate.is(GateId.LOCK_AVAILABLE));
         return gates;

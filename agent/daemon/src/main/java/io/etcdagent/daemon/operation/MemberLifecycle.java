@@ -5,12 +5,14 @@ import io.etcdagent.daemon.cluster.assessment.Assessment.ProcessState;
 import io.etcdagent.daemon.cluster.assessment.AssessmentSource;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.network.PeerStreams;
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.net.PortState;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.gates.Gate;
@@ -37,9 +39,13 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /** Creates the stop and start sequences of the local member, which all operations share. */
 public final class MemberLifecycle {
+    private static final Logger log = LoggerFactory.getLogger(MemberLifecycle.class);
+
     /** Matches systemd's default for TimeoutStopSec=, see systemd.service(5). */
     private static final Duration STOP_TIMEOUT = Duration.ofSeconds(90);
 
@@ -95,6 +101,18 @@ public final class MemberLifecycle {
         return !cluster.isListUnconfirmed()
                 && !cluster.servingVoters().isEmpty()
                 && configured.findIn(cluster.members().orElseThrow()) instanceof ConfiguredMember.Membership.Removed;
+    }
+
+    /** Returns whether a unit that was running has been stopped. A removed member also exits without an error. */
+    public boolean isStoppedExternally(UnitState state) {
+        try {
+            return state.activeState() == UnitState.ActiveState.INACTIVE
+                    && !localEtcd.unit().hasJob()
+                    && !isMemberRemoved();
+        } catch (UnitException e) {
+            log.warn("{}", e.getMessage());
+            return false;
+        }
     }
 
     public boolean isRemoved(MemberId member) {
@@ -207,6 +225,7 @@ public final class MemberLifecycle {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
         MemberStart start = newStart(run);
         start.useBriefProgress();
+        start.yieldToStop(this::isStoppedExternally);
         // Start etcd first, so that a slow write cannot prolong the downtime.
         start.startIfNotRunning();
         if (start.unsafeStart().isPresent()) {
@@ -221,6 +240,17 @@ public final class MemberLifecycle {
         if (start.unsafeStart().isPresent()) {
             return holdDown(run, start.unsafeStart().get(), priorFailures);
         }
+        if (!failedGates.isEmpty()
+                && (start.wasStoppedExternally()
+                        || (start.hasSeenRunning()
+                                && localEtcd
+                                        .unit()
+                                        .findState()
+                                        .filter(this::isStoppedExternally)
+                                        .isPresent()))) {
+            return run.yieldToExternalStop(localEtcd.spelling());
+        }
+
         String label = run.node().label();
         String action = "restarted";
         if (run.isStart()) {
@@ -235,7 +265,8 @@ public final class MemberLifecycle {
                     .withDetail(assessment.cause())
                     .withDetail(
                             "The agent keeps trying to start etcd. No other member can be stopped until this one is healthy.")
-                    .withNext(NextStep.findCause().withPurpose("To see what to do"));
+                    .withNext(NextStep.findCause().withPurpose("To see what to do"))
+                    .withNext(localEtcd.spelling().spell(Steps.KEEP_DOWN));
             if (down) {
                 // Drop the gates' advice: they know only that the unit has failed. The notice points to the cause.
                 return OperationResult.unfinished(notice)

@@ -406,6 +406,20 @@ public final class OperationRun {
                 .withGates(List.of(cause.gate()));
     }
 
+    /** Ends the operation with etcd down, because another program has stopped it. The disruption record is kept. */
+    OperationResult yieldToExternalStop(Spelling spelling) {
+        checkpoint = checkpoint.afterExternalStop();
+        store.tryWrite(checkpoint);
+        timerRenewal.disarm();
+        return OperationResult.unfinished(externalStopNotice(node.label(), spelling));
+    }
+
+    public static Notice externalStopNotice(String memberLabel, Spelling spelling) {
+        return Notice.of(memberLabel + " was stopped externally before it became healthy.")
+                .withDetail("No other member can be stopped until this one is started.")
+                .withNext(spelling.spell(Steps.START));
+    }
+
     public static Notice holdDownNotice(String memberLabel, List<String> causes, Spelling spelling) {
         return Notice.of(memberLabel + " was left stopped because it is unsafe to start.")
                 .withDetails(causes)

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.restart;
 
-import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.host.systemd.RebootCheck;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.OperationAbortedException;
@@ -12,8 +11,6 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.util.Optional;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /**
  * Stops etcd for a reboot that the caller makes with its own privileges. {@code CrashRecovery} verifies the member after
@@ -23,8 +20,6 @@ import org.slf4j.LoggerFactory;
  * start, and a boot bypasses the preflight.
  */
 public final class RebootStopOperation extends StopOperation {
-
-    private static final Logger log = LoggerFactory.getLogger(RebootStopOperation.class);
 
     private final RebootCheck rebootCheck;
 
@@ -61,21 +56,12 @@ public final class RebootStopOperation extends StopOperation {
             run.events().enterPhase(Phase.CHECK, "running the safety checks");
             run.inheritBaseline(localEtcd.latestView());
             stop.stopAgain(run.request());
-            run.recordInvocationId();
-            run.advanceDurably(Phase.STOPPED, "recording that the host is about to reboot");
+            return takeOver("recording that the host is about to reboot");
         } catch (OperationAbortedException e) {
             return notRebooted(e);
         } catch (OperationStoreException e) {
             return notRebooted(OperationAbortedException.failed(e));
         }
-        try {
-            if (run.findRecord().isPresent()) {
-                run.takeOverRecord();
-            }
-        } catch (CoordinationException e) {
-            log.warn("The record of the stop also covers the reboot, because it cannot be updated: {}", e.getMessage());
-        }
-        return stopped();
     }
 
     private OperationResult notRebooted(OperationAbortedException cause) {

@@ -22,7 +22,7 @@ public enum MemberState {
     RESTARTING,
     /** Like {@link #RESTARTING}, at the end of a maintenance. */
     STARTING,
-    /** A start was due, but is unsafe. The member stays down until an operator starts it. */
+    /** A start is unsafe, or another program has stopped what the agent had started. The member stays down until an operator starts it. */
     HELD_DOWN,
     /** A stop for maintenance was requested, and may or may not have taken effect. */
     STOPPING,
@@ -114,6 +114,11 @@ public enum MemberState {
     /** Returns whether the agent has stopped etcd for work on this host, which only the host's own start ends. */
     public boolean isStoppedForWork() {
         return this == STOPPED || this == STOPPED_FOR_COMMAND || this == STOPPED_FOR_REBOOT;
+    }
+
+    /** Returns whether the agent is waiting for etcd to become healthy, which an operator's stop ends. */
+    public boolean yieldsToStop() {
+        return this == RESTARTING || this == STARTING || this == DEFRAGMENTING || this == HELD_DOWN;
     }
 
     public boolean isChange() {

@@ -53,7 +53,8 @@ record Admission(
         }
         validate(request);
         // The disk may be slow, so it is neither read nor written under the lock.
-        boolean continuesStop = continuesStop(request);
+        Optional<OperationCheckpoint> checkpoint =
+                services.coordination().store().find();
         TrackedOperation tracked;
         synchronized (slot) {
             // A concurrent retry may have been accepted in the meantime.
@@ -61,7 +62,7 @@ record Admission(
             if (existing.isPresent()) {
                 return existing.get();
             }
-            LocalNode node = admit(request.kind(), continuesStop);
+            LocalNode node = admit(request, checkpoint);
             tracked = create(request, requestedBy, gateTimeout, key.orElse(null), node);
             slot.occupy(tracked);
         }
@@ -110,18 +111,21 @@ record Admission(
         }
     }
 
-    /** Returns whether the request is for the reboot that follows the same caller's command. */
-    private boolean continuesStop(OperationRequest request) {
-        return MemberState.plannedBy(request.kind()) == MemberState.STOPPED_FOR_REBOOT
-                && services.coordination()
-                        .store()
-                        .find()
-                        .filter(stop -> stop.isContinuedBy(request))
-                        .isPresent();
+    /** Returns whether the request takes the place of the unfinished operation. */
+    private static boolean takesOver(OperationRequest request, OperationCheckpoint unfinished, Intent intent) {
+        return switch (MemberState.plannedBy(request.kind())) {
+            // The reboot follows the same caller's command.
+            case STOPPED_FOR_REBOOT -> intent == Intent.KEEP_STOPPED && unfinished.isContinuedBy(request);
+            case STOPPED ->
+                intent != Intent.OPERATING && unfinished.storedState().yieldsToStop();
+            default -> false;
+        };
     }
 
     /** Returns the node to run on, or refuses the request. */
-    private LocalNode admit(OperationKind kind, boolean continuesStop) throws RequestRefusedException {
+    private LocalNode admit(OperationRequest request, Optional<OperationCheckpoint> checkpoint)
+            throws RequestRefusedException {
+        OperationKind kind = request.kind();
         if (slot.isClosed()) {
             throw new RequestRefusedException(Reason.NOT_READY, "The agent is shutting down.");
         }
@@ -135,7 +139,10 @@ record Admission(
 
         PendingWork pending = slot.pendingWork();
         Intent intent = pending.intent();
-        boolean admitted = intent.admits(kind) || (continuesStop && intent == Intent.KEEP_STOPPED);
+        boolean admitted = intent.admits(kind)
+                || checkpoint
+                        .filter(unfinished -> takesOver(request, unfinished, intent))
+                        .isPresent();
         // A host whose member is unhealthy may not be a member at all, which is the better reason for a refusal.
         if (!admitted && intent != Intent.KEEP_RUNNING) {
             throw refusal(kind, pending);

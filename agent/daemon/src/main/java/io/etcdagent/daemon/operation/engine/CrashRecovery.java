@@ -180,7 +180,11 @@ final class CrashRecovery {
         return switch (derive(running, null)) {
             case RESTARTING, STARTING -> ensureStarted(running, node);
             // This holds even if the preflight passes by now, because the operator may still be restoring data.
-            case HELD_DOWN -> Optional.of(holdDown(label(node), Objects.requireNonNull(running.holdDownReason())));
+            case HELD_DOWN ->
+                Optional.of(
+                        Boolean.TRUE.equals(running.stoppedExternally())
+                                ? pendingExternalStop(label(node))
+                                : holdDown(label(node), Objects.requireNonNull(running.holdDownReason())));
             case PREPARING_CHANGE -> Optional.of(cleanUpReplacement(running));
             case CHANGING_MEMBERS -> Optional.of(awaitResumption(running));
             case IDLE,
@@ -322,9 +326,8 @@ final class CrashRecovery {
             // A start request would cancel an operator's stop job.
             return Optional.empty();
         }
-        if (state != null && isStoppedExternally(state)) {
-            timer.disarm();
-            return Optional.of(pendingExternalStop(memberLabel));
+        if (state != null && lifecycle.isStoppedExternally(state)) {
+            return Optional.of(yieldToExternalStop(checkpoint, memberLabel));
         }
         startedOperationId = null;
         try {
@@ -356,24 +359,18 @@ final class CrashRecovery {
                 .isPresent();
     }
 
-    /** Returns whether a unit that was running has been stopped. A removed member also exits without an error. */
-    private boolean isStoppedExternally(UnitState state) {
-        try {
-            return state.activeState() == UnitState.ActiveState.INACTIVE
-                    && !unit.hasJob()
-                    && !lifecycle.isMemberRemoved();
-        } catch (UnitException e) {
-            log.warn("{}", e.getMessage());
-            return false;
+    /** Stores the stop, so that the next agent does not undo it either. */
+    private PendingWork yieldToExternalStop(@Nullable OperationCheckpoint running, String memberLabel) {
+        if (running != null && running.mayHaveStoppedEtcd()) {
+            store.tryWrite(running.withPhase(Phase.START).afterExternalStop());
         }
+        return pendingExternalStop(memberLabel);
     }
 
     private PendingWork pendingExternalStop(String memberLabel) {
+        timer.disarm();
         return new PendingWork.Unfinished(
-                MemberState.STOPPED,
-                Notice.of(memberLabel + " was stopped externally before it became healthy.")
-                        .withDetail("No other member can be stopped until this one is started.")
-                        .withNext(unit.spelling().spell(Steps.START)));
+                MemberState.HELD_DOWN, OperationRun.externalStopNotice(memberLabel, unit.spelling()));
     }
 
     private PendingWork holdDown(String memberLabel, String reason) {
@@ -591,11 +588,16 @@ final class CrashRecovery {
         if (isFinal(failedGates)) {
             return completeVerification(stored, failedGates);
         }
+        if (hasStartedEtcd(stored.running())
+                && readUnitState().filter(lifecycle::isStoppedExternally).isPresent()) {
+            return yieldToExternalStop(stored.running(), stored.node().label());
+        }
         return new PendingWork.Unfinished(
                 state,
                 Notice.of(stored.node().label() + " is not healthy yet. The agent retries a failed start by itself.")
                         .withDetail(Gate.summary(failedGates))
-                        .withNext(unit.spelling().spell(Steps.AWAIT_AGENT)));
+                        .withNext(unit.spelling().spell(Steps.AWAIT_AGENT))
+                        .withNext(unit.spelling().spell(Steps.KEEP_DOWN)));
     }
 
     /** Keeps the record until the member is healthy, because etcd goes on defragmenting after a crash of the agent. */
@@ -605,7 +607,7 @@ final class CrashRecovery {
             return completeVerification(stored, failedGates);
         }
         String label = stored.node().label();
-        if (readUnitState().filter(this::isStoppedExternally).isPresent()) {
+        if (readUnitState().filter(lifecycle::isStoppedExternally).isPresent()) {
             return pendingExternalStop(label);
         }
         return new PendingWork.Unfinished(
@@ -619,11 +621,15 @@ final class CrashRecovery {
     /** Starts etcd as needed, and returns the start gates that still fail at the end of this pass. */
     private List<GateView> awaitHealthy(StoredState stored, boolean onlyIfCrashed) throws InterruptedException {
         MemberStart start = lifecycle.newResumedStart(stored.node(), stored.running(), timer, new LoggingListener());
+        OperationCheckpoint running = stored.running();
+        if (running != null) {
+            start.yieldToStop(lifecycle::isStoppedExternally);
+        }
         Deadline deadline = time.after(PASS_TIMEOUT);
         List<GateView> failedGates =
                 onlyIfCrashed ? start.awaitHealthy(deadline) : start.startAndAwaitHealthy(deadline);
-        if (start.hasAttemptedStart()) {
-            startedOperationId = null;
+        if (start.hasAttemptedStart() || start.wasStoppedExternally()) {
+            startedOperationId = running != null && start.hasSeenRunning() ? running.operationId() : null;
         }
         return failedGates;
     }

@@ -57,6 +57,13 @@ public final class MemberStart {
     private final Time time;
     private final Time.Signal sleeper;
 
+    /** Tells an inactive unit that was stopped from one that has ended by itself. Null if etcd is started either way. */
+    private @Nullable Predicate<UnitState> stopProof;
+
+    /** Whether etcd was seen running since the latest start request, which may also fail and leave the unit inactive. */
+    private boolean seenRunning;
+
+    private boolean stoppedExternally;
     private boolean briefProgress;
     private boolean startRefused;
     private @Nullable UnsafeStartException unsafeStart;
@@ -91,9 +98,15 @@ public final class MemberStart {
             return;
         }
         unsafeStart = null;
-        if (isKnownToBeRunning()) {
+        UnitState state = unit.findState().orElse(null);
+        if (state != null && RUNNING_STATES.contains(state.activeState())) {
+            seenRunning = true;
             return;
         }
+        if (state != null && isLeftToOthers(state)) {
+            return;
+        }
+        seenRunning = false;
         nextStartAttempt = time.after(START_RETRY_DELAY);
         try {
             starter.start();
@@ -133,19 +146,37 @@ public final class MemberStart {
         return Optional.ofNullable(unsafeStart);
     }
 
-    private boolean isKnownToBeRunning() {
-        try {
-            return RUNNING_STATES.contains(unit.state().activeState());
-        } catch (UnitException e) {
-            log.warn("{}", e.getMessage());
+    /** From now on, another program's stop is neither canceled nor undone, if systemd lets us tell it from a failure. */
+    public void yieldToStop(Predicate<UnitState> proof) {
+        stopProof = proof;
+    }
+
+    /** Returns whether such a stop has ended the wait. */
+    public boolean wasStoppedExternally() {
+        return stoppedExternally;
+    }
+
+    /** Returns whether etcd has been running since it was last asked to start. */
+    public boolean hasSeenRunning() {
+        return seenRunning;
+    }
+
+    private boolean isLeftToOthers(UnitState state) {
+        if (stopProof == null || !seenRunning || state.activeState() == ActiveState.FAILED) {
             return false;
         }
+        // systemd is still stopping etcd, and only the end of that tells why.
+        if (state.activeState() == ActiveState.DEACTIVATING) {
+            return true;
+        }
+        stoppedExternally = stopProof.test(state);
+        return stoppedExternally;
     }
 
     /** Keeps etcd running and the rescue timer armed. Must be called repeatedly until the member is healthy. */
     public void ensureRunning() {
         startIfNotRunning();
-        if (unsafeStart != null) {
+        if (unsafeStart != null || stoppedExternally) {
             timer.disarmIfStarted();
         } else if (!startRefused) {
             // Do not renew the timer after a refused start. If the agent cannot start etcd, the timer must elapse.
@@ -220,9 +251,10 @@ public final class MemberStart {
             long attemptNanos = time.nanos();
             beforeObservation.run();
             HealthObservation observation = observer.observe();
+            seenRunning |= observation.unitMatches(state -> RUNNING_STATES.contains(state.activeState()));
             List<GateView> failedGates = Gate.failed(gates.check(observation));
             boolean timedOut = hasTimedOut(deadline, failedGates);
-            if (failedGates.isEmpty() || timedOut || isFatal.test(observation)) {
+            if (failedGates.isEmpty() || timedOut || stoppedExternally || isFatal.test(observation)) {
                 return failedGates;
             }
             listener.reportWaiting(failedGates);

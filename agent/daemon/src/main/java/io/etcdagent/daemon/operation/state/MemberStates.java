@@ -30,8 +30,11 @@ public final class MemberStates {
         }
         OperationCheckpoint running = rebooted ? latest.afterBoot() : latest;
         MemberState stored = running.storedState();
-        // The record shows a start even if the checkpoint could not be written.
-        boolean startRecorded = record != null && PhaseRules.hasReachedStart(record.kind(), record.phase());
+        // The record shows a start even if the checkpoint could not be written. That of an earlier operation may show
+        // the very start that this stop has ended.
+        boolean startRecorded = record != null
+                && record.operation().equals(running.operationId())
+                && PhaseRules.hasReachedStart(record.kind(), record.phase());
         return switch (stored) {
             case IDLE, PREPARING, DEFRAGMENTING -> record == null ? MemberState.PREPARING : ofEffect(record);
             case HELD_DOWN -> unit.filter(state -> !state.isDown()).isPresent() ? MemberState.STARTING : stored;

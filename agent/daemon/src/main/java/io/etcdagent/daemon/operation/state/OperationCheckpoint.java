@@ -42,6 +42,7 @@ import org.jspecify.annotations.Nullable;
  * @param subject see {@link OperationRequest#subject}
  * @param failure see {@link OperationRequest#failure}
  * @param offline true if a defragmentation stops etcd for its work
+ * @param stoppedExternally true if etcd is held down because another program has stopped it, and not for safety
  */
 @Json
 @RecordBuilder
@@ -73,7 +74,8 @@ public record OperationCheckpoint(
         @Nullable String requestId,
         @Nullable String subject,
         @Nullable String failure,
-        @Nullable Boolean offline) {
+        @Nullable Boolean offline,
+        @Nullable Boolean stoppedExternally) {
 
     private static final DateTimeFormatter SUFFIX_TIME_FORMAT =
             DateTimeFormatter.ofPattern("uuuuMMdd'T'HHmmss'Z'").withZone(ZoneOffset.UTC);
@@ -209,7 +211,15 @@ public record OperationCheckpoint(
     }
 
     public OperationCheckpoint withHoldDownReason(@Nullable String newReason) {
-        return toBuilder().holdDownReason(newReason).build();
+        return toBuilder().holdDownReason(newReason).stoppedExternally(null).build();
+    }
+
+    /** Returns the checkpoint once another program has stopped the etcd that this operation had started. */
+    public OperationCheckpoint afterExternalStop() {
+        return toBuilder()
+                .holdDownReason("Another program has stopped etcd.")
+                .stoppedExternally(true)
+                .build();
     }
 
     /** Returns the checkpoint to write if this operation ends without any effect. */

@@ -121,6 +121,15 @@ class MemberStatesTest {
     }
 
     @Test
+    void derive_stopAfterFailedStart_ignoresRecordOfThatStart() {
+        OperationCheckpoint stop = EngineFixture.newCheckpoint("op-2", EngineFixture.request(OperationKind.STOP))
+                .withPhase(Phase.STOPPED);
+        Disruption earlier = EngineFixture.disruption(OperationKind.RESTART, Phase.VERIFY);
+
+        assertEquals(MemberState.STOPPED, MemberStates.derive(stop, earlier, Optional.empty(), /* rebooted= */ false));
+    }
+
+    @Test
     void derive_offlineDefragmentation_isStartedAgain() {
         OperationCheckpoint offline = checkpoint(OperationKind.DEFRAGMENT, Phase.STOP, STOPPED_INVOCATION)
                 .withOfflineWork();
