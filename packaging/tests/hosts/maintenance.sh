@@ -172,6 +172,27 @@ scenario_maintenance_local_client_killed() {
 }
 
 # Takes the ten minutes for which the client waits.
+scenario_maintenance_has_owner() {
+    local name
+    expected_down=(host2)
+    start_job host2 etcd-agentctl restart -- sh -c 'touch /run/patching; exec sleep 600'
+    assert await 60 on_host host2 test -e /run/patching || return 1
+    for name in host2 host1; do
+        assert await 20 health_mentions "$name" "runs 'sh'" || return 1
+        shows_first_screen "$name" 'wait for that to end' || return 1
+        assert output_lacks 'etcd-agentctl start' || return 1
+    done
+    assert exits_with 3 ctl host2 start || return 1
+    assert on_host host2 systemctl restart etcd-agent || return 1
+    assert exits_with 3 ctl host2 start || return 1
+    assert output_contains no-live-owner || return 1
+
+    assert on_host host2 sh -c 'rm /run/patching; kill -s KILL -- "-$(cat /run/job)"' || return 1
+    wait_for_background
+    shows_first_screen host2 'etcd-agentctl start' || return 1
+    run_printed_step host2
+}
+
 # A unit that has failed stays so after 'systemctl stop', so only the agent's own stop can tell it.
 scenario_maintenance_stop_after_failed_restart() {
     expected_down=(host2)

@@ -392,6 +392,25 @@ paths:
               schema: { $ref: "#/components/schemas/OperationEvent" }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/owners/{id}:
+    parameters:
+      - { name: id, in: path, required: true, description: The `requestId` of a stop-for-command or a stop-for-upgrade., schema: { type: string } }
+    get:
+      operationId: connectOwner
+      x-role: operate
+      summary: Show that the owner of a maintenance is alive
+      description: |
+        Sends only empty lines as heartbeats. While this stream is open, every host advises waiting for the maintenance, and
+        a start with another `requestId` fails the gate no-live-owner. Open it before the stop, and again within 10 seconds
+        of an agent restart.
+      responses:
+        "200":
+          description: The stream.
+          content:
+            application/x-ndjson:
+              schema: { $ref: "#/components/schemas/OperationEvent" }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/rollouts:
     post:
       operationId: startRollout
@@ -1490,6 +1509,7 @@ components:
         requestedBy: { type: string }
         since: { type: string, format: date-time }
         token: { type: integer, format: int64, description: "The fencing token: the create revision of the record." }
+        ownerTask: { type: string, description: "What the client that has stopped the member is running. Absent once that client has gone." }
 
     AgentView:
       description: A live agent, as registered in etcd.

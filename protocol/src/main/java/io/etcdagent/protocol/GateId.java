@@ -71,6 +71,10 @@ public enum GateId implements WireEnum {
             JOIN,
             REBUILD),
 
+    // Before a start
+    NO_LIVE_OWNER(
+            "No other operator's command is still running on the stopped member. Not checked without a quorum.", START),
+
     // After a start
     UNIT_ACTIVE,
     RESTARTED,

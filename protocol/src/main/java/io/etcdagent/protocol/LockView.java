@@ -53,6 +53,7 @@ public record LockView(
      *
      * @param kind the operation kind. A {@code stop} keeps the member down until {@code start}
      * @param token the fencing token, which is the create revision of the record
+     * @param ownerTask what the client that has stopped the member is running, for as long as that client lives
      */
     @Json
     public record DisruptionView(
@@ -65,10 +66,14 @@ public record LockView(
             String reason,
             String requestedBy,
             String since,
-            long token) {
+            long token,
+            @Nullable String ownerTask) {
 
         /** Returns the step that ends a stop or a reboot lock. Other disruptions end automatically. */
         public List<NextStep> releaseSteps() {
+            if (ownerTask != null) {
+                return List.of(NextStep.here("Wait for that to end. To check again", Show.LOCK));
+            }
             return switch (kind) {
                 case STOP, GUARD ->
                     List.of(NextStep.forUnit(Place.named(host), "To end the maintenance", Operate.START));

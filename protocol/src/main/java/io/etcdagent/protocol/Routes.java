@@ -17,6 +17,7 @@ public final class Routes {
     public static final String ACCEPT_ROLLBACK = "/v1/rollback/accept";
     public static final String HISTORY = "/v1/history";
     public static final String OPERATIONS = "/v1/operations";
+    public static final String OWNERS = "/v1/owners";
     public static final String ROLLOUTS = "/v1/rollouts";
     public static final String ROLLOUT = ROLLOUTS + "/current";
 
@@ -67,6 +68,10 @@ public final class Routes {
     /** Returns the path of an operation. The ID is encoded, so user input cannot select another route. */
     public static String operation(String id) {
         return OPERATIONS + '/' + percentEncode(id.getBytes(StandardCharsets.UTF_8));
+    }
+
+    public static String owner(String id) {
+        return OWNERS + '/' + percentEncode(id.getBytes(StandardCharsets.UTF_8));
     }
 
     public static String operationEvents(String id) {

@@ -146,6 +146,11 @@ public final class AgentClient {
         return call(new BasicClassicHttpRequest("DELETE", Routes.operation(id)), NO_BODY, OperationView.class);
     }
 
+    /** Opens a stream without events. While it is open, others cannot end the maintenance that has this request ID. */
+    public EventStream<OperationEvent> connectOwner(String requestId, Duration idleTimeout) throws AgentException {
+        return follow(Routes.owner(requestId), OperationEvent.class, idleTimeout);
+    }
+
     /** Streams the past and future events of an operation. */
     public EventStream<OperationEvent> followOperation(String id, Duration idleTimeout) throws AgentException {
         return follow(Routes.operationEvents(id), OperationEvent.class, idleTimeout);

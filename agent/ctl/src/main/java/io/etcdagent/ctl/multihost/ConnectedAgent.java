@@ -62,6 +62,11 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
         return ask(target -> target.client().operations().operations());
     }
 
+    @Override
+    public Runnable connectAsOwner(String requestId) {
+        return OwnerConnection.open(host.client(), requestId)::close;
+    }
+
     private <T> T ask(AgentHost.Request<T> query) throws CommandException {
         try {
             return query.send(host);

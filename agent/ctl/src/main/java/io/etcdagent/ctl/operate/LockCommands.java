@@ -29,6 +29,7 @@ import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -216,6 +217,8 @@ public final class LockCommands {
         String host = disruption.host().equals(member) ? "" : " on " + disruption.host();
         return List.of(
                 Color.YELLOW.apply(member) + host + ' ' + state + " (since " + disruption.since() + phase + ")",
-                "  Requested by " + disruption.requestedBy() + prefixed(", reason: ", disruption.reason()));
+                "  Requested by " + disruption.requestedBy()
+                        + prefixed(", who is still running ", Objects.requireNonNullElse(disruption.ownerTask(), ""))
+                        + prefixed(", reason: ", disruption.reason()));
     }
 }

@@ -31,6 +31,9 @@ public interface Agent {
     /** Like {@link #run}, for a member that is down. Waits for the agent, which the command may have restarted. */
     OperationView runPatiently(OperationRequest request) throws CommandException, InterruptedException;
 
+    /** Shows the agent that this process lives, even after an agent restart, until the returned action is run. */
+    Runnable connectAsOwner(String requestId);
+
     /** Creates and verifies a backup on this host before the upgrade to that version, and returns its name. */
     String backUp(String version) throws CommandException, InterruptedException;
 

@@ -15,6 +15,7 @@ import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Place;
 import java.time.Duration;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 
 /**
@@ -48,6 +49,16 @@ public record MemberRestart(RestartTask task, Agent agent, Machine machine, Cons
 
     /** Returns {@link ExitCode#OK} if the member is healthy again, or the host is about to reboot. */
     public ExitCode run() throws CommandException, InterruptedException {
+        Runnable disconnect =
+                agent.connectAsOwner(Objects.requireNonNull(task.options().requestId()));
+        try {
+            return takeTurn();
+        } finally {
+            disconnect.run();
+        }
+    }
+
+    private ExitCode takeTurn() throws CommandException, InterruptedException {
         OperationView stop = new Turn(console)
                 .take(agent, List.of(task.dryRun(), task.request(task.stopKind())))
                 .orElse(null);

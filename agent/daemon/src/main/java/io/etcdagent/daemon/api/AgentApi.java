@@ -195,6 +195,9 @@ public record AgentApi(
 
         OperationView operation(String id) throws RequestRefusedException;
 
+        /** Notes that the client of a request lives, until the returned action is run. */
+        Runnable connectOwner(String requestId);
+
         /** Cancels an operation. Fails if the operation has already started to stop etcd. */
         OperationView cancel(String id) throws RequestRefusedException;
 

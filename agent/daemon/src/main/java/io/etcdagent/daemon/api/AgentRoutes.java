@@ -106,6 +106,7 @@ public final class AgentRoutes {
                 get(OPERATION, request -> agent.operations().operation(request.pathVariable("id"))),
                 events(OPERATION + Routes.EVENTS, this::operationEvents),
                 mutating(Method.DELETE, OPERATION, request -> agent.operations().cancel(request.pathVariable("id"))),
+                route(Method.GET, Routes.OWNERS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::connectOwner),
                 slow(route(Method.POST, Routes.ROLLOUTS, Role.OPERATE, Routes.JSON, this::startRollout)),
                 slow(get(Routes.ROLLOUT, request -> agent.rollouts().rollout())),
                 changeRollout(Routes.PAUSE_ROLLOUT, RolloutState.PAUSED),
@@ -270,6 +271,12 @@ public final class AgentRoutes {
     private static Response accepted(Record resource, String location, boolean dryRun) {
         Response.Document response = document(202, resource);
         return dryRun ? response : response.withHeader("Location", location);
+    }
+
+    private Response connectOwner(Request request) {
+        String requestId = request.pathVariable("id");
+        return new Response.Events<OperationEvent>(
+                subscriber -> agent.operations().connectOwner(requestId));
     }
 
     private Response operationEvents(Request request) {

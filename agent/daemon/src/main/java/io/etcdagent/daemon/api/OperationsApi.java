@@ -49,6 +49,11 @@ final class OperationsApi implements AgentApi.Operations {
         return operations.events(id).view();
     }
 
+    @Override
+    public Runnable connectOwner(String requestId) {
+        return operations.connectOwner(requestId);
+    }
+
     /** {@inheritDoc} Waits a few seconds for the operation to finish before returning its state. */
     @Override
     public OperationView cancel(String id) throws RequestRefusedException {

@@ -447,7 +447,8 @@ public final class OperationRun {
                 checkpoint.phase(),
                 checkpoint.reason(),
                 checkpoint.requestedBy(),
-                nowInSeconds(time).toString());
+                nowInSeconds(time).toString(),
+                null);
     }
 
     /**

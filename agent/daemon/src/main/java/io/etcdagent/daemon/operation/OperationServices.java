@@ -36,7 +36,8 @@ public record OperationServices(
         Keys keys,
         Coordination coordination,
         MemberLifecycle lifecycle,
-        GateCheck gates) {
+        GateCheck gates,
+        MaintenanceOwners owners) {
 
     /**
      * Creates the services.
@@ -94,7 +95,8 @@ public record OperationServices(
                 host.keys(),
                 coordination,
                 lifecycle,
-                gates);
+                gates,
+                new MaintenanceOwners(host.time()));
     }
 
     /** Returns etcd's listen URLs, except at addresses that this host no longer has, which another may be using. */

@@ -1,10 +1,14 @@
 package io.etcdagent.daemon.restart;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
+import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.GateStage;
+import io.etcdagent.daemon.operation.MaintenanceOwners;
+import io.etcdagent.daemon.operation.MaintenanceOwners.Presence;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationAbortedException;
 import io.etcdagent.daemon.operation.OperationResult;
@@ -12,6 +16,7 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.gates.Gate;
+import io.etcdagent.daemon.operation.gates.GateResult;
 import io.etcdagent.daemon.operation.gates.PreflightGate;
 import io.etcdagent.daemon.operation.gates.StartGates;
 import io.etcdagent.daemon.operation.preflight.StartSafety.Examination;
@@ -25,19 +30,23 @@ import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Step;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
  * Reverts a {@link StopOperation}: starts etcd, verifies the member, and removes the disruption record. The preflight
- * is its only gate, unless the member was stopped for a rebuild. The operation works without a quorum, because the
+ * is its only gate, unless the member was stopped for a rebuild or for another's command. The operation works without a quorum, because the
  * quorum may depend on this member. It cannot be canceled, because canceling would leave the member down.
  */
 public final class StartOperation extends Operation {
 
     private static final Logger log = LoggerFactory.getLogger(StartOperation.class);
+
+    private static final Duration OWNER_POLL_INTERVAL = Duration.ofMillis(100);
 
     private final RebuildParticipant participant;
 
@@ -109,6 +118,7 @@ public final class StartOperation extends Operation {
 
     private List<GateView> checkGates(HealthObservation observation) {
         List<GateView> gates = new ArrayList<>(List.of(checkPreflight(observation)));
+        checkOwner(observation).ifPresent(gates::add);
         try {
             // The preflight can take a minute, so the cluster is observed again.
             participant
@@ -123,6 +133,41 @@ public final class StartOperation extends Operation {
                     GateId.NOT_REBUILT, "Cannot read the start inhibitor: " + FileErrors.describe(e) + "."));
         }
         return gates;
+    }
+
+    /** Keeps another operator from ending a maintenance whose command may yet restart etcd, unless the quorum needs the member. */
+    private Optional<GateView> checkOwner(HealthObservation observation) {
+        OperationCheckpoint stopped = findForeignStop().orElse(null);
+        if (stopped == null
+                || observation.cluster().quorum() == Quorum.LOST
+                || services.owners().presenceOf(stopped) != Presence.ALIVE) {
+            return Optional.empty();
+        }
+        GateResult refusal = GateResult.fail(
+                stopped.requestedBy() + " is still running " + MaintenanceOwners.describeTask(stopped)
+                        + ", and starts the member afterward.",
+                spell(Steps.AWAIT_OWNER));
+        return Optional.of(refusal.toView(
+                GateId.NO_LIVE_OWNER,
+                /* hard= */ false,
+                GateStage.withoutLock(run).overrides()));
+    }
+
+    private Optional<OperationCheckpoint> findForeignStop() {
+        return run.findUnfinishedPredecessor().filter(stopped -> !stopped.isContinuedBy(run.request()));
+    }
+
+    /** Gives the owner of the maintenance the time to find an agent that has just started. */
+    @Override
+    protected Optional<OperationResult> findEarlyResult() throws InterruptedException {
+        Optional<OperationCheckpoint> stopped = findForeignStop();
+        if (stopped.isPresent()) {
+            run.poller(OWNER_POLL_INTERVAL)
+                    .await(
+                            run.time().after(MaintenanceOwners.RECONNECT_TIMEOUT),
+                            () -> services.owners().presenceOf(stopped.get()) != Presence.UNKNOWN);
+        }
+        return Optional.empty();
     }
 
     private GateView checkPreflight(HealthObservation observation) {

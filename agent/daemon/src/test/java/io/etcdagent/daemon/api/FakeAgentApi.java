@@ -184,6 +184,11 @@ public final class FakeAgentApi
     }
 
     @Override
+    public Runnable connectOwner(String requestId) {
+        return () -> {};
+    }
+
+    @Override
     public OperationView cancel(String id) throws RequestRefusedException {
         return findOperation(id, OperationState.CANCELED);
     }

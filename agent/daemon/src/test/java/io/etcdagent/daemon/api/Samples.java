@@ -185,7 +185,8 @@ public final class Samples {
 
     /** Returns a disruption record for member node2. */
     public static Disruption disruption(String operation, OperationKind kind, Phase phase, String since) {
-        return new Disruption(operation, kind, "cdf8", "c029", "node2", "host2", phase, "a new disk", "uid 0", since);
+        return new Disruption(
+                operation, kind, "cdf8", "c029", "node2", "host2", phase, "a new disk", "uid 0", since, null);
     }
 
     public static OperationEvent event(long sequence, String message) {

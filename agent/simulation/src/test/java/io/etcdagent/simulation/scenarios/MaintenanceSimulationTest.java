@@ -14,6 +14,7 @@ import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
@@ -78,6 +79,8 @@ class MaintenanceSimulationTest {
         private final MaintenanceInvariants invariants;
         private final Map<SimulatedHost, Long> scheduledShutdowns = new HashMap<>();
         private boolean needsStart;
+        private boolean faulty;
+        private boolean hasSecondOperator;
 
         Schedule(Scheduler scheduler, int... sizes) {
             this.scheduler = scheduler;
@@ -122,6 +125,9 @@ class MaintenanceSimulationTest {
                     return false;
                 }
                 scheduler.sleep(scheduler.randomLogDuration(Duration.ofMinutes(1)), "the command runs");
+                if (hasSecondOperator && random.nextInt(3) == 0) {
+                    followHealth(host);
+                }
                 quotas.put(host.name(), raiseQuota(host));
                 return true;
             }
@@ -173,8 +179,27 @@ class MaintenanceSimulationTest {
             return host.unit().settings().quotaBytes();
         }
 
+        /** A second operator runs health on any host during a command, and the start that it advises, or tries one anyway. */
+        private void followHealth(SimulatedHost patched) {
+            SimulatedHost asked = fixture.pick(hosts);
+            boolean hadRecord = invariants.hasRecord(patched);
+            String boot = patched.bootId();
+            boolean advised = shell.health(asked).stream()
+                    .flatMap(report -> report.next().stream().limit(1))
+                    .anyMatch(step -> step.is(Operate.START));
+            boolean spared = hosts.size() >= 3 && !faulty;
+            assertFalse(spared && advised, asked.name() + " advises a start during the command");
+            if (advised || spared) {
+                shell.run(patched, "etcd-agentctl start");
+            }
+            assertTrue(
+                    !spared || !hadRecord || !boot.equals(patched.bootId()) || invariants.hasRecord(patched),
+                    "another's start has ended the maintenance");
+        }
+
         void runRandom() throws Exception {
-            boolean faulty = random.nextBoolean();
+            faulty = random.nextBoolean();
+            hasSecondOperator = true;
             int kind = random.nextInt(10);
             if (kind < 6) {
                 runClients(faulty);
@@ -187,7 +212,7 @@ class MaintenanceSimulationTest {
         /** Runs a command that succeeds on every host, but does harm there. */
         void runHarmful() throws Exception {
             boolean breaksService = random.nextBoolean();
-            boolean faulty = random.nextBoolean();
+            faulty = random.nextBoolean();
             List<SimulatedHost> harmed = new ArrayList<>();
             hosts.forEach(host -> host.unit().setDependentRunning(true));
             Operator operator = new Operator(PATCH, breaksService && random.nextBoolean());
@@ -334,6 +359,18 @@ class MaintenanceSimulationTest {
                 }
             });
             operators.forEach(Operator::checkResult);
+        }
+
+        Operator beginEndlessCommand(SimulatedHost host) {
+            Operator operator = new Operator(PATCH, false, List.of(host));
+            AtomicBoolean running = new AtomicBoolean();
+            operator.command = target -> {
+                running.set(true);
+                return scheduler.waitUntil(() -> false, Scheduler.FOREVER, "the command goes on");
+            };
+            operator.client.startLocally();
+            fixture.await("the command runs", running::get);
+            return operator;
         }
 
         boolean startEarly(SimulatedHost host) {
@@ -589,6 +626,69 @@ class MaintenanceSimulationTest {
 
             assertEquals(Optional.of(ExitCode.UNREACHABLE), operator.client.result());
             operator.assertShown("unless etcd-agentctl was killed there");
+        });
+    }
+
+    @Test
+    void start_duringAnothersCommand_needsOverrideOrLostQuorum() {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            Schedule.Operator operator = schedule.beginEndlessCommand(host);
+            schedule.assertEveryHeadlineHas("runs 'patch'");
+            host.crash(Duration.ofSeconds(2));
+            schedule.fixture.settle();
+
+            assertEquals(
+                    OperationState.REFUSED,
+                    schedule.complete(host, OperationKind.START).state());
+            schedule.hosts.get(1).unit().kill(Duration.ofMinutes(10));
+            schedule.fixture.settle();
+            assertEquals(
+                    OperationState.SUCCEEDED,
+                    schedule.complete(host, OperationKind.START).state());
+
+            operator.client.killWorkstation();
+            schedule.finish();
+        });
+    }
+
+    @Test
+    void guardedReboot_commandOutlastsFifteenMinutes_waitsUntilItsClientHasGone() {
+        onThreeHosts(schedule -> {
+            SimulatedHost patched = schedule.hosts.get(0);
+            Schedule.Operator operator = schedule.beginEndlessCommand(patched);
+            schedule.startEarly(patched);
+            SimulatedGuard reboot = SimulatedGuard.submit(schedule.scheduler, schedule.hosts.get(1), Job.REBOOT);
+
+            schedule.scheduler.sleep(Duration.ofMinutes(20), "the command goes on");
+
+            assertEquals(SimulatedGuard.State.WAITING, reboot.state());
+            operator.client.killWorkstation();
+            assertEquals(
+                    OperationState.SUCCEEDED,
+                    schedule.complete(patched, OperationKind.START).state());
+            assertEquals(SimulatedGuard.State.PROCEEDED, reboot.awaitEnd());
+        });
+    }
+
+    @Test
+    void health_hostIsOffForReboot_offersForcedUnlockOnlyLater() {
+        onThreeHosts(schedule -> {
+            SimulatedHost host = schedule.hosts.get(0);
+            schedule.complete(host, OperationKind.STOP_FOR_REBOOT);
+            host.powerOff();
+
+            for (boolean offered : List.of(false, true)) {
+                schedule.scheduler.sleep(Duration.ofMinutes(6), "the host is off");
+                List<NextStep> steps = schedule.shell
+                        .health(schedule.hosts.get(1))
+                        .orElseThrow()
+                        .next();
+                assertEquals(
+                        offered,
+                        steps.stream().anyMatch(step -> step.condition() == NextStep.Condition.HOST_LOST),
+                        steps::toString);
+            }
         });
     }
 

@@ -153,7 +153,8 @@ class RestartLockSimulationTest {
                     Phase.RECORD,
                     "",
                     "",
-                    "");
+                    "",
+                    null);
         }
     }
 

@@ -25,6 +25,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.simulation.host.SimulatedAgent;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import io.etcdagent.simulation.kernel.SimulatedTime;
@@ -36,6 +37,8 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.concurrent.Callable;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 
 /**
  * Runs the shipped {@link ClusterRestart} and {@link ClusterUpgrade} on a workstation, and {@link MemberRestart} as a
@@ -354,6 +357,24 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                         EventFollower.RECONNECT_TIMEOUT, api -> api.operations().operation(id));
             }
             return view;
+        }
+
+        /** Like the kernel, closes the connection when the process dies. */
+        @Override
+        public Runnable connectAsOwner(String requestId) {
+            AtomicBoolean closed = new AtomicBoolean();
+            BooleanSupplier ended = () -> closed.get() || !process.isRunning();
+            scheduler.newProcess("kernel").start("owner", () -> {
+                while (!ended.getAsBoolean()) {
+                    Optional<SimulatedAgent> agent = host.agent();
+                    Optional<Runnable> disconnect =
+                            agent.map(target -> target.api().operations().connectOwner(requestId));
+                    scheduler.waitUntil(
+                            () -> ended.getAsBoolean() || !host.agent().equals(agent), Scheduler.FOREVER, "owner");
+                    disconnect.ifPresent(Runnable::run);
+                }
+            });
+            return () -> closed.set(true);
         }
 
         @Override

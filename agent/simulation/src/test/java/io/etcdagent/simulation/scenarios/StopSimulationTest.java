@@ -194,7 +194,8 @@ class StopSimulationTest {
                     Phase.ADD,
                     "",
                     "op",
-                    "now");
+                    "now",
+                    null);
             fixture.etcd
                     .connections(host.name(), scheduler.newProcess("restore"))
                     .get(host.agentEndpoint())

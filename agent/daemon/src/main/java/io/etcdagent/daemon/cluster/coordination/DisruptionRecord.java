@@ -17,6 +17,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
 import java.util.Optional;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,6 +37,7 @@ public final class DisruptionRecord {
      * @param kind what the other agents need to know of the operation; see {@code OperationCheckpoint.recordedKind}
      * @param phase the phase that the operation was about to start
      * @param since an ISO 8601 timestamp, for display only
+     * @param ownerTask what the client that has stopped the member is running, for as long as that client lives
      */
     @Json
     public record Disruption(
@@ -48,11 +50,32 @@ public final class DisruptionRecord {
             Phase phase,
             String reason,
             String requestedBy,
-            String since) {
+            String since,
+            @Nullable String ownerTask) {
+
+        public Disruption withOwnerTask(@Nullable String task) {
+            return new Disruption(
+                    operation, kind, clusterId, memberId, memberName, host, phase, reason, requestedBy, since, task);
+        }
+
+        /** Returns what the owner is running, if the member is still stopped for that. */
+        public Optional<String> findLiveOwnerTask() {
+            return Optional.ofNullable(ownerTask).filter(task -> state() == MemberState.STOPPED);
+        }
 
         private Disruption withPhase(Phase nextPhase) {
             return new Disruption(
-                    operation, kind, clusterId, memberId, memberName, host, nextPhase, reason, requestedBy, since);
+                    operation,
+                    kind,
+                    clusterId,
+                    memberId,
+                    memberName,
+                    host,
+                    nextPhase,
+                    reason,
+                    requestedBy,
+                    since,
+                    ownerTask);
         }
 
         /** Returns the state that the operation brings about. */
@@ -129,7 +152,8 @@ public final class DisruptionRecord {
                     disruption.reason(),
                     disruption.requestedBy(),
                     disruption.since(),
-                    token);
+                    token,
+                    disruption.findLiveOwnerTask().orElse(null));
         }
 
         private boolean isOwnedBy(Disruption owner) {
@@ -161,6 +185,7 @@ public final class DisruptionRecord {
         require("reason", FieldRules.isReason(disruption.reason()));
         require("requestedBy", FieldRules.isLine(disruption.requestedBy()));
         require("since", FieldRules.isLine(disruption.since()));
+        require("ownerTask", FieldRules.isLine(disruption.ownerTask()));
     }
 
     /**

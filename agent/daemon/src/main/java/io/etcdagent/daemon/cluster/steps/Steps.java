@@ -38,6 +38,7 @@ public final class Steps {
     public static final Step START_ALL = Step.at(Place.HOST_LIST, "To go back to the old data", Operate.START);
 
     public static final Step AWAIT_AGENT = Step.here("Wait for the agent. To see its progress", Show.PROGRESS);
+    public static final Step AWAIT_OWNER = Step.here("Wait for that to end. To check again", Show.PROGRESS);
     public static final Step KEEP_DOWN =
             Step.here("To keep etcd down while you work on it", Operate.STOP).optional();
     public static final Step RELEASE_REBOOT_LOCK = START.withPurpose("To release the lock without a reboot");

@@ -7,23 +7,49 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.UnlockRequest;
+import java.time.DateTimeException;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.Optional;
 
 /** Plans for a member that is under maintenance, on this host or another. */
 final class MaintenanceRows extends Rows {
 
+    /** How long a reboot may take before the loss of its host is considered. The client of a list waits as long. */
+    private static final Duration REBOOT_TIMEOUT = Duration.ofMinutes(10);
+
     MaintenanceRows(Assessment state, GatePreview gates) {
         super(state, gates);
+    }
+
+    /** Returns whether a command is at work on this host's member, which the quorum does not need. */
+    boolean hasLiveOwner() {
+        return target.quorum() == Quorum.SERVING
+                && state.disruption()
+                        .filter(state::isOwn)
+                        .flatMap(Disruption::findLiveOwnerTask)
+                        .isPresent();
+    }
+
+    Plan awaitOwner() {
+        return Plan.of(RepairAction.WAIT, Steps.AWAIT_OWNER);
     }
 
     Plan awaitOtherHost() {
         Disruption record = otherRecord().orElseThrow();
         Optional<Member> member =
                 state.otherMembers().stream().filter(record::isFor).findFirst();
+        // Only the agent there can say that the owner has gone, so this needs a host that still answers.
+        boolean reachable = member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
+                .isPresent();
+        if (reachable && record.findLiveOwnerTask().isPresent()) {
+            return Plan.of(RepairAction.WAIT, Steps.AWAIT_OWNER.on(record.host()));
+        }
         if (record.state() == MemberState.STOPPED
                 && member.filter(other -> target.isHealthy(other) && !target.hasLostItsFiles(other))
                         .isPresent()) {
@@ -34,8 +60,7 @@ final class MaintenanceRows extends Rows {
         String purpose = findCause(member.stream().toList()).isPresent() ? "To see the fix" : describePurpose(record);
         Plan plan = Plan.of(
                 RepairAction.DIAGNOSE, Step.FIND_CAUSE.withPurpose(purpose).on(record.host()));
-        if (member.filter(other -> target.liveness(other) != Liveness.UNKNOWN && !isAbsent(other))
-                .isPresent()) {
+        if (reachable || mayBeRebooting(record)) {
             return plan;
         }
         return plan.or(onTargetHost(UnlockRequest.forceStep(record.operation(), record.host())));
@@ -51,6 +76,19 @@ final class MaintenanceRows extends Rows {
         }
         return (state.disruption().isPresent() || state.intent() != Intent.NONE)
                 && (!state.needsNewData() || (awaitsReboot() && state.data() == Data.ABSENT));
+    }
+
+    /** A command may have rebooted its host too. The record's time is from another clock, which is good enough for advice. */
+    private boolean mayBeRebooting(Disruption record) {
+        try {
+            Duration age = Duration.between(
+                            Instant.parse(record.since()), gates.observation().observedAt())
+                    .abs();
+            return (record.plannedState() == MemberState.REBOOTING || record.ownerTask() != null)
+                    && age.compareTo(REBOOT_TIMEOUT) < 0;
+        } catch (DateTimeException e) {
+            return false;
+        }
     }
 
     private static String describePurpose(Disruption record) {

@@ -33,6 +33,7 @@ public final class RepairPlanner {
     /** The situations, in the order in which they are attended to. */
     enum Row {
         OPERATION_RUNNING(planner -> planner.host.isOperating(), planner -> planner.host.await()),
+        LIVE_OWNER(planner -> planner.maintenance.hasLiveOwner(), planner -> planner.maintenance.awaitOwner()),
         SPLIT(planner -> planner.state.cluster().isSplit(), planner -> planner.otherClusters.chooseCluster()),
         RESTORED_CLUSTER(
                 planner -> planner.otherClusters.runsRestoredCluster(),
@@ -93,6 +94,7 @@ public final class RepairPlanner {
     /** The rows that no undoing of a change precedes: they are more urgent, or show that it is part of a procedure. */
     private static final Set<Row> WITHOUT_UNDO = Set.of(
             Row.OPERATION_RUNNING,
+            Row.LIVE_OWNER,
             Row.SPLIT,
             Row.RESTORED_CLUSTER,
             Row.NOT_EXAMINED,

@@ -104,7 +104,10 @@ public final class PlannedWork {
     /** Says what has become of the member. The record says only what was intended. */
     private static String describeState(Disruption record, Optional<Member> member, ClusterView view) {
         return switch (record.state()) {
-            case STOPPED, STOPPED_FOR_COMMAND -> describeStop(member, view);
+            case STOPPED, STOPPED_FOR_COMMAND ->
+                record.findLiveOwnerTask()
+                        .map(task -> "is under maintenance while " + record.requestedBy() + " runs " + task)
+                        .orElseGet(() -> describeStop(member, view));
             case RESTARTING -> member.filter(view::isServing).isPresent() ? "is restarting" : record.describeState();
             case IDLE,
                     PREPARING,

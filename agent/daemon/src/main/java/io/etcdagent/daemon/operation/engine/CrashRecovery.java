@@ -16,6 +16,7 @@ import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.operation.MaintenanceOwners;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
@@ -89,6 +90,7 @@ final class CrashRecovery {
     private final DisruptionRecord disruptionRecord;
     private final OperationStore store;
     private final MemberLifecycle lifecycle;
+    private final MaintenanceOwners owners;
     private final MembershipCleanup membershipCleanup;
     private final BootIdSource bootIdSource;
     private final Heartbeat heartbeat;
@@ -113,6 +115,7 @@ final class CrashRecovery {
         this.disruptionRecord = services.coordination().record();
         this.store = services.coordination().store();
         this.lifecycle = services.lifecycle();
+        this.owners = services.owners();
         this.membershipCleanup = membershipCleanup;
         this.bootIdSource = bootIdSource;
         this.heartbeat = heartbeat;
@@ -523,8 +526,27 @@ final class CrashRecovery {
         if (record.disruption().operation().equals(stop.operationId())
                 && record.disruption().phase() != Phase.STOPPED) {
             completeRecord(record);
+        } else {
+            publishOwner(record, stop);
         }
         return pendingMaintenance(stopped, record.disruption(), notice);
+    }
+
+    /** Tells the other hosts whether the owner of the maintenance lives. A failure is repeated in the next pass. */
+    private void publishOwner(StoredDisruption record, OperationCheckpoint stop) {
+        Disruption disruption = record.disruption();
+        String task = switch (owners.presenceOf(stop)) {
+            case ALIVE -> MaintenanceOwners.describeTask(stop);
+            case GONE -> null;
+            case UNKNOWN -> disruption.ownerTask();
+        };
+        try {
+            if (!Objects.equals(task, disruption.ownerTask())) {
+                disruptionRecord.takeOver(record, disruption.withOwnerTask(task));
+            }
+        } catch (CoordinationException e) {
+            log.warn("{}", e.getMessage());
+        }
     }
 
     /**
@@ -552,6 +574,11 @@ final class CrashRecovery {
         if (stop.isStopForRebuild()) {
             return Notice.of(
                     memberLabel + " has been stopped for a restore or rebuild since " + stop.startedAt() + ".");
+        }
+        if (owners.presenceOf(stop) == MaintenanceOwners.Presence.ALIVE) {
+            return Notice.of(memberLabel + " is stopped while " + stop.requestedBy() + " runs "
+                            + MaintenanceOwners.describeTask(stop) + ".")
+                    .withNext(unit.spelling().spell(Steps.AWAIT_OWNER));
         }
         Notice notice = stop.plannedState() != MemberState.REBOOTING
                 ? Notice.of(memberLabel + " was stopped for maintenance at " + stop.startedAt() + ".")

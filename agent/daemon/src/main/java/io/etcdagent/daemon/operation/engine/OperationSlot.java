@@ -74,6 +74,10 @@ final class OperationSlot {
         wakeUp.raise();
     }
 
+    void wakeWorker() {
+        wakeUp.raise();
+    }
+
     synchronized Optional<TrackedOperation> takeScheduled() {
         Optional<TrackedOperation> next = Optional.ofNullable(scheduled);
         scheduled = null;

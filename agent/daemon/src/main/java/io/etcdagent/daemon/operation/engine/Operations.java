@@ -7,6 +7,7 @@ import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.operation.MaintenanceOwners;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
@@ -58,6 +59,7 @@ public final class Operations implements AutoCloseable {
     private static final Duration SHUTDOWN_TIMEOUT = Duration.ofSeconds(10);
 
     private final EtcdStarter starter;
+    private final MaintenanceOwners owners;
     private final OperationHistory history;
     private final Time time;
     private final Heartbeat heartbeat;
@@ -83,6 +85,7 @@ public final class Operations implements AutoCloseable {
             Function<OperationKind, Consumer<OperationEvent>> listenerFactory,
             Time time) {
         this.starter = services.lifecycle().starter();
+        this.owners = services.owners();
         this.history = history;
         this.time = time;
         this.heartbeat = new Heartbeat(time::nanos);
@@ -129,6 +132,17 @@ public final class Operations implements AutoCloseable {
     /** Gives the plan to each failed gate that has no step of its own, so that a refusal agrees with the health report. */
     public List<GateView> withPlan(List<GateView> gates) {
         return review.withPlan(gates, Optional.empty());
+    }
+
+    /** Notes that the client of a request lives, until the returned action is run. */
+    public Runnable connectOwner(String requestId) {
+        Runnable disconnect = owners.connect(requestId);
+        // Crash recovery tells the other hosts.
+        slot.wakeWorker();
+        return () -> {
+            disconnect.run();
+            slot.wakeWorker();
+        };
     }
 
     /** Cancels an operation that has not passed its point of no return. */

@@ -15,6 +15,7 @@ import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.GuardRequest.Job;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -208,7 +209,7 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
             case REBOOTING, STOPPED_FOR_REBOOT -> REBOOT_TIMEOUT;
             // The start that ends a maintenance restarts an etcd that another program has started early, and takes no
             // lock.
-            case STOPPED, STOPPED_FOR_COMMAND -> up || job == Job.REBOOT ? REBOOT_TIMEOUT : Duration.ZERO;
+            case STOPPED, STOPPED_FOR_COMMAND -> up || job == Job.REBOOT ? maintenanceTimeout(record) : Duration.ZERO;
             case IDLE,
                     PREPARING,
                     DEFRAGMENTING,
@@ -222,6 +223,11 @@ record GuardPolicy(ClusterView cluster, MemberId local, Map<MemberId, Duration> 
                     CHANGING_MEMBERS -> job == Job.REBOOT ? REBOOT_TIMEOUT : Duration.ZERO;
         };
         return age.compareTo(timeout) < 0;
+    }
+
+    /** An owner that lives will end its maintenance, so only the job's own limit ends the wait for it. */
+    private static Duration maintenanceTimeout(Disruption record) {
+        return record.ownerTask() == null ? REBOOT_TIMEOUT : ChronoUnit.FOREVER.getDuration();
     }
 
     /**

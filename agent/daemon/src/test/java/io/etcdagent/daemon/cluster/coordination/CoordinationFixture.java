@@ -75,7 +75,8 @@ final class CoordinationFixture implements AutoCloseable {
                 phase,
                 "a new disk",
                 "uid 0",
-                "now");
+                "now",
+                null);
     }
 
     static Disruption claimant(String operation) {

@@ -237,7 +237,8 @@ final class DisruptionRecordIT {
                 Phase.STOP,
                 "",
                 "uid 0",
-                "now");
+                "now",
+                null);
     }
 
     private RestartLock.Claim claim() throws CoordinationException {

@@ -27,7 +27,7 @@ class AbsenceTrackerTest {
 
     private void recordDisruption(OperationKind kind) {
         Disruption disruption =
-                new Disruption("op-1", kind, "c1", id(3).hex(), "m3", "host3", Phase.STOPPED, "", "uid 0", "");
+                new Disruption("op-1", kind, "c1", id(3).hex(), "m3", "host3", Phase.STOPPED, "", "uid 0", "", null);
         record = new CachedDisruption.State.Present(new StoredDisruption(disruption, 1, 1));
     }
 

@@ -408,7 +408,8 @@ public final class RepairPlannerTest {
                         Phase.STOPPED,
                         "",
                         "",
-                        ""))
+                        "",
+                        null))
                 .filter(ignored -> world.incident() == Incident.OTHER_RECORD);
         RecoverGates.RecoverContext host = world.fixture().recoverContext();
         Map<String, List<GateView>> gatesByCommand = new HashMap<>();

@@ -140,7 +140,7 @@ class IncidentHistoryTest {
 
     private static State maintenanceOf(int number, OperationKind kind, Phase phase) {
         Disruption disruption =
-                new Disruption("op", kind, "c", id(number).hex(), "m" + number, "host", phase, "", "root", "");
+                new Disruption("op", kind, "c", id(number).hex(), "m" + number, "host", phase, "", "root", "", null);
         return new State.Present(new StoredDisruption(disruption, 1, 1));
     }
 

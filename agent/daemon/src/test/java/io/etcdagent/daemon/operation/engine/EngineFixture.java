@@ -106,7 +106,8 @@ public record EngineFixture(EtcdConnections connections, URI endpoint, Duration 
                 phase,
                 "test",
                 REQUESTER,
-                STARTED_AT);
+                STARTED_AT,
+                null);
     }
 
     void writeRecord(OperationKind kind, Phase phase) throws EtcdException {

@@ -27,6 +27,7 @@ import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.inspect.ReadBudget;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.GateCheck;
+import io.etcdagent.daemon.operation.MaintenanceOwners;
 import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.Operation;
 import io.etcdagent.daemon.operation.OperationEvents;
@@ -164,7 +165,8 @@ public final class TestEngine {
                 EngineFixture.KEYS,
                 coordination,
                 lifecycle,
-                gates);
+                gates,
+                new MaintenanceOwners(time));
     }
 
     public OperationCatalog newCatalog() {
