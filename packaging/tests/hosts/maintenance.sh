@@ -171,7 +171,6 @@ scenario_maintenance_local_client_killed() {
     run_printed_step host2
 }
 
-# Takes the ten minutes for which the client waits.
 scenario_maintenance_has_owner() {
     local name
     expected_down=(host2)
@@ -226,6 +225,7 @@ stays_down_until_start() {
     assert exits_with 0 ctl host2 start
 }
 
+# Takes the ten minutes for which the client waits.
 scenario_maintenance_host_stays_off() {
     local step
     expected_down=("${cluster_hosts[@]}")

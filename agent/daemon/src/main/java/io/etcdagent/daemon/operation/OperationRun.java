@@ -135,7 +135,7 @@ public final class OperationRun {
             previous = checkpoint.previous();
             previousLoaded = true;
             // An undo must remove the record of the interrupted attempt. Replacements remove their own record.
-            recordWriteAttempted = !checkpoint.kind().createsNewMember();
+            recordWriteAttempted = !checkpoint.isCommittedReplacement();
         }
     }
 

@@ -368,7 +368,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                 while (!ended.getAsBoolean()) {
                     Optional<SimulatedAgent> agent = host.agent();
                     Optional<Runnable> disconnect =
-                            agent.map(target -> target.api().operations().connectOwner(requestId));
+                            agent.map(target -> target.operations().connectOwner(requestId));
                     scheduler.waitUntil(
                             () -> ended.getAsBoolean() || !host.agent().equals(agent), Scheduler.FOREVER, "owner");
                     disconnect.ifPresent(Runnable::run);

@@ -113,13 +113,14 @@ record Admission(
 
     /** Returns whether the request takes the place of the unfinished operation. */
     private static boolean takesOver(OperationRequest request, OperationCheckpoint unfinished, Intent intent) {
-        return switch (MemberState.plannedBy(request.kind())) {
-            // The reboot follows the same caller's command.
-            case STOPPED_FOR_REBOOT -> intent == Intent.KEEP_STOPPED && unfinished.isContinuedBy(request);
-            case STOPPED ->
-                intent != Intent.OPERATING && unfinished.storedState().yieldsToStop();
-            default -> false;
-        };
+        MemberState planned = MemberState.plannedBy(request.kind());
+        if (planned == MemberState.STOPPED) {
+            return intent != Intent.OPERATING && unfinished.storedState().yieldsToStop();
+        }
+        // The reboot follows the same caller's command.
+        return planned == MemberState.STOPPED_FOR_REBOOT
+                && intent == Intent.KEEP_STOPPED
+                && unfinished.isContinuedBy(request);
     }
 
     /** Returns the node to run on, or refuses the request. */

@@ -344,6 +344,16 @@ public record OperationCheckpoint(
         return storedState() == MemberState.CHANGING_MEMBERS;
     }
 
+    /** Returns whether such a change gives this host a new member, with new data. */
+    public boolean isCommittedReplacement() {
+        return isCommittedMembershipChange() && kind.createsNewMember();
+    }
+
+    /** Returns whether such a change replaces the whole cluster. */
+    public boolean isCommittedRebuild() {
+        return isCommittedMembershipChange() && kind.isPartOfRebuild();
+    }
+
     /** Returns whether this is a stop for a rebuild on another host that is still in effect. */
     public boolean isStopForRebuild() {
         return isRunning() && plannedState() == MemberState.STOPPED_FOR_REBUILD;

@@ -61,8 +61,7 @@ public interface OperationStore {
     default boolean mayHaveCommittedRebuild() {
         try {
             return read().flatMap(OperationCheckpoint::findUnfinished)
-                    .filter(checkpoint ->
-                            checkpoint.kind().isPartOfRebuild() && checkpoint.isCommittedMembershipChange())
+                    .filter(OperationCheckpoint::isCommittedRebuild)
                     .isPresent();
         } catch (OperationStoreException ignored) {
             return true;
@@ -72,14 +71,12 @@ public interface OperationStore {
     /** Returns the report without the findings that are expected while a recovery or a rebuild is running. */
     default PreflightReport withoutExpectedFindings(PreflightReport report) {
         OperationCheckpoint operation = report.findings().isEmpty() ? null : find().orElse(null);
-        if (operation == null
-                || !operation.isCommittedMembershipChange()
-                || !operation.kind().createsNewMember()) {
+        if (operation == null || !operation.isCommittedReplacement()) {
             return report;
         }
         // The new data has new IDs. A rebuilt cluster replaces the old one, and its backup may be of any version.
         return report.excluding(
-                operation.kind().isPartOfRebuild()
+                operation.isCommittedRebuild()
                         ? Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED, Kind.VERSION_SKEW, Kind.CLUSTER_REPLACED)
                         : Set.of(Kind.WRONG_DATA, Kind.START_BLOCKED));
     }
