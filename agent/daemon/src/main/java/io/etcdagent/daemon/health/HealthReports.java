@@ -4,7 +4,6 @@ import static io.etcdagent.daemon.cluster.monitor.ClusterAccess.CALL_TIMEOUT;
 
 import io.etcdagent.daemon.cluster.ClusterServices;
 import io.etcdagent.daemon.cluster.HostContext;
-import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
 import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
@@ -205,7 +204,7 @@ public record HealthReports(
         boolean repeated = record().map(stored -> stored.disruption().plannedState())
                 .filter(planned -> switch (pending.intent()) {
                     case KEEP_RUNNING -> !planned.isChange();
-                    case KEEP_STOPPED -> planned.awaitsStart();
+                    case KEEP_STOPPED, AWAIT_OWNER -> planned.awaitsStart();
                     case NONE, OPERATING -> false;
                 })
                 .isPresent();
@@ -230,7 +229,7 @@ public record HealthReports(
      * maintenance ends. The notice also answers refused requests, where it may refer to this very report.
      */
     static List<NextStep> stepsOf(PendingWork pending) {
-        if (pending instanceof PendingWork.None || pending.intent() == Intent.KEEP_STOPPED) {
+        if (pending instanceof PendingWork.None || pending.intent().keepsStopped()) {
             return List.of();
         }
         return pending.notice().next().stream()

@@ -21,6 +21,9 @@ public sealed interface PendingWork {
         if (this instanceof Cleanup) {
             return Intent.OPERATING;
         }
+        if (this instanceof Owned) {
+            return Intent.AWAIT_OWNER;
+        }
         return this instanceof Unfinished unfinished ? Intent.of(unfinished.state()) : Intent.NONE;
     }
 
@@ -75,6 +78,9 @@ public sealed interface PendingWork {
             this(Notice.of(summary));
         }
     }
+
+    /** The member is stopped for a command whose client lives. */
+    record Owned(Notice notice) implements PendingWork {}
 
     /** The member is in a state that the agent or an operator has yet to end. */
     record Unfinished(MemberState state, Notice notice) implements PendingWork {}

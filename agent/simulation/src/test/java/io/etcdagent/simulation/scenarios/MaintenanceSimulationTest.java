@@ -188,7 +188,7 @@ class MaintenanceSimulationTest {
                     .flatMap(report -> report.next().stream().limit(1))
                     .anyMatch(step -> step.is(Operate.START));
             boolean spared = hosts.size() >= 3 && !faulty;
-            assertFalse(spared && advised, asked.name() + " advises a start during the command");
+            assertFalse(!faulty && advised, asked.name() + " advises a start during the command");
             if (advised || spared) {
                 shell.run(patched, "etcd-agentctl start");
             }

@@ -193,7 +193,7 @@ public final class AgentMetrics {
     static void writePendingWork(PrometheusText page, PendingWork pendingWork) {
         page.put("etcd_agent_pending_work", pendingWork instanceof PendingWork.Cleanup, "cleanup");
         page.put("etcd_agent_pending_work", pendingWork.intent() == Intent.KEEP_RUNNING, "unhealthy");
-        page.put("etcd_agent_pending_work", pendingWork.intent() == Intent.KEEP_STOPPED, "maintenance");
+        page.put("etcd_agent_pending_work", pendingWork.intent().keepsStopped(), "maintenance");
     }
 
     static void writeRollout(PrometheusText page, RolloutView rollout) {

@@ -121,7 +121,13 @@ public record Assessment(
         /** Crash recovery starts etcd by itself. Only a replacement of the member is accepted. */
         KEEP_RUNNING,
         /** The member is under maintenance until an operator starts it. */
-        KEEP_STOPPED;
+        KEEP_STOPPED,
+        /** Likewise, but the client that has stopped the member lives, and is going to start it. */
+        AWAIT_OWNER;
+
+        public boolean keepsStopped() {
+            return this == KEEP_STOPPED || this == AWAIT_OWNER;
+        }
 
         /** Returns the intent while no operation runs. */
         public static Intent of(MemberState state) {
@@ -151,7 +157,8 @@ public record Assessment(
                 case NONE -> true;
                 case OPERATING -> false;
                 case KEEP_RUNNING -> kind.needsNoMember();
-                case KEEP_STOPPED -> kind.needsNoMember() || kind == OperationKind.START || kind == OperationKind.GUARD;
+                case KEEP_STOPPED, AWAIT_OWNER ->
+                    kind.needsNoMember() || kind == OperationKind.START || kind == OperationKind.GUARD;
             };
         }
     }

@@ -27,13 +27,16 @@ final class MaintenanceRows extends Rows {
         super(state, gates);
     }
 
-    /** Returns whether a command is at work on this host's member, which the quorum does not need. */
+    /**
+     * Returns whether a command is at work on this host's member, and the quorum does not need it. With one or two voters
+     * it always does, but the owner has accepted that outage.
+     */
     boolean hasLiveOwner() {
-        return target.quorum() == Quorum.SERVING
-                && state.disruption()
-                        .filter(state::isOwn)
-                        .flatMap(Disruption::findLiveOwnerTask)
-                        .isPresent();
+        return state.intent() == Intent.AWAIT_OWNER
+                && (target.quorum() != Quorum.LOST
+                        || target.members()
+                                .filter(list -> list.voters().size() > list.quorum())
+                                .isEmpty());
     }
 
     Plan awaitOwner() {
@@ -110,6 +113,7 @@ final class MaintenanceRows extends Rows {
                 Plan.of(
                         RepairAction.START,
                         awaitsReboot() ? Steps.RELEASE_REBOOT_LOCK : Steps.START.withPurpose("To end the maintenance"));
+            case AWAIT_OWNER -> awaitOwner();
             case OPERATING, KEEP_RUNNING -> await();
             case NONE ->
                 await().or(state.disruption()

@@ -51,7 +51,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
 
         /** While etcd stays stopped, its disk is left alone, because the operator may be working on it. */
         private boolean wasStartedInMaintenance() {
-            return intent == Intent.KEEP_STOPPED
+            return intent.keepsStopped()
                     && observation.unitMatches(unit -> unit.activeState() != UnitState.ActiveState.INACTIVE);
         }
 

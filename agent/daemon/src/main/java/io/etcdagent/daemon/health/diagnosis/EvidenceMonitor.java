@@ -115,7 +115,7 @@ public final class EvidenceMonitor implements AutoCloseable {
 
     private Duration poll() {
         pending.getAndSet(Optional.empty()).ifPresent(check -> {
-            change = changes.check(check.observation(), check.intent() == Intent.KEEP_STOPPED, check.onDemand());
+            change = changes.check(check.observation(), check.intent().keepsStopped(), check.onDemand());
             updateWarning(check);
             check.done().raise();
         });

@@ -118,9 +118,7 @@ record Admission(
             return intent != Intent.OPERATING && unfinished.storedState().yieldsToStop();
         }
         // The reboot follows the same caller's command.
-        return planned == MemberState.STOPPED_FOR_REBOOT
-                && intent == Intent.KEEP_STOPPED
-                && unfinished.isContinuedBy(request);
+        return planned == MemberState.STOPPED_FOR_REBOOT && intent.keepsStopped() && unfinished.isContinuedBy(request);
     }
 
     /** Returns the node to run on, or refuses the request. */

@@ -130,10 +130,18 @@ final class CrashRecovery {
      */
     PendingWork reconcile(@Nullable LocalNode node) throws InterruptedException {
         PendingWork pending = runPass(node);
-        if (pending instanceof PendingWork.None || pending.intent() == Intent.KEEP_STOPPED) {
+        if (pending instanceof PendingWork.None || pending.intent().keepsStopped()) {
             timer.reset();
         }
-        return pending;
+        return pending.is(MemberState.STOPPED_FOR_COMMAND) ? findOwner(node).orElse(pending) : pending;
+    }
+
+    private Optional<PendingWork> findOwner(@Nullable LocalNode node) {
+        return store.find()
+                .filter(stop -> owners.presenceOf(stop) == MaintenanceOwners.Presence.ALIVE)
+                .map(stop -> new PendingWork.Owned(Notice.of(label(node) + " is under maintenance while "
+                                + stop.requestedBy() + " runs " + MaintenanceOwners.describeTask(stop) + ".")
+                        .withNext(unit.spelling().spell(Steps.AWAIT_OWNER))));
     }
 
     private PendingWork runPass(@Nullable LocalNode node) throws InterruptedException {
@@ -574,11 +582,6 @@ final class CrashRecovery {
         if (stop.isStopForRebuild()) {
             return Notice.of(
                     memberLabel + " has been stopped for a restore or rebuild since " + stop.startedAt() + ".");
-        }
-        if (owners.presenceOf(stop) == MaintenanceOwners.Presence.ALIVE) {
-            return Notice.of(memberLabel + " is stopped while " + stop.requestedBy() + " runs "
-                            + MaintenanceOwners.describeTask(stop) + ".")
-                    .withNext(unit.spelling().spell(Steps.AWAIT_OWNER));
         }
         Notice notice = stop.plannedState() != MemberState.REBOOTING
                 ? Notice.of(memberLabel + " was stopped for maintenance at " + stop.startedAt() + ".")

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
@@ -126,11 +125,11 @@ public final class DisruptionUnlocker {
         Optional<Notice> obstacle = switch (disruption.plannedState()) {
             case STOPPED, STOPPED_FOR_COMMAND, STOPPED_FOR_REBOOT, STOPPED_FOR_REBUILD, GUARDED_RESTART ->
                 Optional.of(Notice.of("Unlock refused: " + label + " was stopped for maintenance.")
-                        .withNext(localEtcd.spelling().spell(Steps.START)));
+                        .withNext(localEtcd
+                                .spelling()
+                                .spell(pending instanceof PendingWork.Owned ? Steps.AWAIT_OWNER : Steps.START)));
             case REBOOTING ->
-                pending.intent() == Intent.KEEP_STOPPED
-                        ? Optional.of(pending.notice())
-                        : cancelQueuedStop(pending, label);
+                pending.intent().keepsStopped() ? Optional.of(pending.notice()) : cancelQueuedStop(pending, label);
             case DEFRAGMENTING -> Optional.empty();
             case IDLE,
                     PREPARING,

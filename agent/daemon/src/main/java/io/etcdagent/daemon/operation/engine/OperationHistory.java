@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.operation.engine;
 
 import io.avaje.jsonb.Json;
-import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
@@ -229,7 +228,7 @@ public final class OperationHistory implements AutoCloseable {
             if (checkpoint.holdDownReason() != null) {
                 return OperationResult.of(OperationState.FAILED, pending.notice());
             }
-            return checkpoint.plannedState().awaitsStart() && pending.intent() == Intent.KEEP_STOPPED
+            return checkpoint.plannedState().awaitsStart() && pending.intent().keepsStopped()
                     ? OperationResult.of(OperationState.SUCCEEDED, pending.notice())
                     : OperationResult.of(
                             OperationState.RUNNING,

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
@@ -118,8 +117,7 @@ final class OperationSlot {
         // The maintenance state is derived from the checkpoint, possibly before the first health check has identified
         // the member.
         boolean memberUnknown = pendingWork instanceof PendingWork.MemberUnknown
-                || (pendingWork.intent() == Intent.KEEP_STOPPED
-                        && localEtcd.node().isEmpty());
+                || (pendingWork.intent().keepsStopped() && localEtcd.node().isEmpty());
         boolean ready = pendingWorkChecked && !memberUnknown && !isFinishedCleanup(pendingWork);
         // However long etcd took to respond, the next pass of crash recovery will notice that it has.
         boolean outdated = pendingWork instanceof PendingWork.MemberUnknown

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.host.time.Heartbeat;
 import io.etcdagent.daemon.operation.Operation;
@@ -71,7 +70,7 @@ record OperationWorker(
     private boolean isIdle() {
         PendingWork pending = slot.pendingWork();
         return pending instanceof PendingWork.None
-                || (pending.intent() == Intent.KEEP_STOPPED
+                || (pending.intent().keepsStopped()
                         && !pending.is(MemberState.GUARDED_RESTART)
                         && services.localEtcd().node().isPresent());
     }
@@ -164,6 +163,6 @@ record OperationWorker(
         }
         // A success has only its cleanup left, which may have failed because of the very loss that must be reported.
         boolean memberIsBack = !result.unfinished() || result.state() == OperationState.SUCCEEDED;
-        return memberIsBack && pending.intent() != Intent.KEEP_STOPPED;
+        return memberIsBack && !pending.intent().keepsStopped();
     }
 }

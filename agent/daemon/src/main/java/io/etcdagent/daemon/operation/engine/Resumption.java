@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.operation.engine;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.time.Deadline;
@@ -218,7 +217,7 @@ final class Resumption {
             return;
         }
         // The first pass usually runs before the member has responded, and the second pass follows shortly.
-        boolean startingUp = !slot.hasCheckedPendingWork() && pending.intent() != Intent.KEEP_STOPPED;
+        boolean startingUp = !slot.hasCheckedPendingWork() && !pending.intent().keepsStopped();
         if (!startingUp && isDue(nextPendingWorkLog)) {
             nextPendingWorkLog = time.after(PENDING_WORK_LOG_INTERVAL);
             log.warn("{}", pending.notice().text());

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.restart.guard;
 
-import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.assessment.LocalNode;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruption;
@@ -288,7 +287,7 @@ public final class Guard {
 
     /** Runs the operation that writes the disruption record, and returns the cause if it fails. */
     private Optional<String> acquireRecord(Job job, String requestedBy) throws InterruptedException {
-        boolean inMaintenance = operations.pendingWork().intent() == Intent.KEEP_STOPPED;
+        boolean inMaintenance = operations.pendingWork().intent().keepsStopped();
         OperationKind kind = job == Job.REBOOT && !inMaintenance ? OperationKind.REBOOT_LOCK : OperationKind.GUARD;
         // An alarm would otherwise keep the record in place after the start.
         OperationRequest request = OperationRequest.of(kind)
