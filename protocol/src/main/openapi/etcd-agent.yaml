@@ -394,7 +394,7 @@ paths:
 
   /v1/owners/{id}:
     parameters:
-      - { name: id, in: path, required: true, description: The `requestId` of a stop-for-command or a stop-for-upgrade., schema: { type: string } }
+      - { name: id, in: path, required: true, description: The `requestId` of a stop-for-command or a stop-for-upgrade., example: patch-1, schema: { type: string } }
     get:
       operationId: connectOwner
       x-role: operate
@@ -1352,6 +1352,7 @@ components:
         - disk-space
         - no-snapshot
         - preflight
+        - no-live-owner
         - unit-active
         - restarted
         - local-linearizable-read

@@ -1,9 +1,7 @@
 package io.etcdagent.daemon.restart;
 
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
-import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
-import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.GateStage;
@@ -16,7 +14,6 @@ import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.RebuildParticipant;
 import io.etcdagent.daemon.operation.gates.Gate;
-import io.etcdagent.daemon.operation.gates.GateResult;
 import io.etcdagent.daemon.operation.gates.PreflightGate;
 import io.etcdagent.daemon.operation.gates.StartGates;
 import io.etcdagent.daemon.operation.preflight.StartSafety.Examination;
@@ -39,8 +36,8 @@ import org.slf4j.LoggerFactory;
 
 /**
  * Reverts a {@link StopOperation}: starts etcd, verifies the member, and removes the disruption record. The preflight
- * is its only gate, unless the member was stopped for a rebuild or for another's command. The operation works without a quorum, because the
- * quorum may depend on this member. It cannot be canceled, because canceling would leave the member down.
+ * is its only gate, unless the member was stopped for a rebuild or for another's command. The operation works without a
+ * quorum, because the quorum may depend on this member. It cannot be canceled, because that would leave the member down.
  */
 public final class StartOperation extends Operation {
 
@@ -135,22 +132,15 @@ public final class StartOperation extends Operation {
         return gates;
     }
 
-    /** Keeps another operator from ending a maintenance whose command may yet restart etcd, unless the quorum needs the member. */
     private Optional<GateView> checkOwner(HealthObservation observation) {
-        OperationCheckpoint stopped = findForeignStop().orElse(null);
-        if (stopped == null
-                || observation.cluster().quorum() == Quorum.LOST
-                || services.owners().presenceOf(stopped) != Presence.ALIVE) {
-            return Optional.empty();
-        }
-        GateResult refusal = GateResult.fail(
-                stopped.requestedBy() + " is still running " + MaintenanceOwners.describeTask(stopped)
-                        + ", and starts the member afterward.",
-                spell(Steps.AWAIT_OWNER));
-        return Optional.of(refusal.toView(
-                GateId.NO_LIVE_OWNER,
-                /* hard= */ false,
-                GateStage.withoutLock(run).overrides()));
+        return findForeignStop()
+                .filter(stopped -> services.owners().presenceOf(stopped) == Presence.ALIVE)
+                .map(stopped -> StartGates.noLiveOwner(
+                        stopped.requestedBy(),
+                        MaintenanceOwners.describeTask(stopped),
+                        observation.cluster(),
+                        GateStage.withoutLock(run).overrides(),
+                        localEtcd.spelling()));
     }
 
     private Optional<OperationCheckpoint> findForeignStop() {

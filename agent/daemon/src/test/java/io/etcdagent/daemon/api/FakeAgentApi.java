@@ -65,6 +65,7 @@ public final class FakeAgentApi
     public final BlockingQueue<Subscription<OperationEvent>> operationSubscriptions = new LinkedBlockingQueue<>();
     public final BlockingQueue<Subscription<RolloutView>> rolloutSubscriptions = new LinkedBlockingQueue<>();
 
+    final BlockingQueue<String> ownerEvents = new LinkedBlockingQueue<>();
     final AtomicInteger refreshCount = new AtomicInteger();
 
     public final BlockingQueue<Query> queries = new LinkedBlockingQueue<>();
@@ -185,7 +186,8 @@ public final class FakeAgentApi
 
     @Override
     public Runnable connectOwner(String requestId) {
-        return () -> {};
+        ownerEvents.add("connected " + requestId);
+        return () -> ownerEvents.add("gone " + requestId);
     }
 
     @Override

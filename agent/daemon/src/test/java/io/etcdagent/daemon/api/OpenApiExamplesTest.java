@@ -1,8 +1,11 @@
 package io.etcdagent.daemon.api;
 
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.Curl;
+import io.etcdagent.daemon.api.http.RawClient;
 import io.etcdagent.daemon.api.http.UnixListenerFixture;
 import io.etcdagent.daemon.inspect.ClientDisconnectedException;
 import io.etcdagent.daemon.inspect.DataReader.KeyQuery;
@@ -15,6 +18,7 @@ import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -95,10 +99,24 @@ class OpenApiExamplesTest {
     }
 
     @Test
+    void ownerStream_clientCloses_isNoticed() throws Exception {
+        try (RawClient client = server.connect()) {
+            client.send(RawClient.get(Routes.owner("patch-1")));
+            assertEquals("connected patch-1", server.api.ownerEvents.poll(60, TimeUnit.SECONDS));
+            assertNull(server.api.ownerEvents.peek());
+        }
+        assertEquals("gone patch-1", server.api.ownerEvents.poll(60, TimeUnit.SECONDS));
+    }
+
+    @Test
     void examples_responsesMatchSpec() throws Exception {
         OpenApiSpec spec = new OpenApiSpec();
         int sent = 0;
         for (String route : spec.operations().keySet()) {
+            if (route.equals("GET " + Routes.OWNERS + "/{id}")) {
+                // Only its client ends this stream, so it has a test of its own.
+                continue;
+            }
             for (OpenApiSpec.Example example : spec.examples(route)) {
                 Curl.Result response = send(example);
                 assertTrue(spec.hasDocumentedStatus(route, response), () -> example + " returned " + response);

@@ -22,7 +22,7 @@ public enum MemberState {
     RESTARTING,
     /** Like {@link #RESTARTING}, at the end of a maintenance. */
     STARTING,
-    /** A start is unsafe, or another program has stopped what the agent had started. The member stays down until an operator starts it. */
+    /** Down until an operator starts it: a start is unsafe, or another program has stopped what the agent started. */
     HELD_DOWN,
     /** A stop for maintenance was requested, and may or may not have taken effect. */
     STOPPING,

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -312,6 +313,20 @@ public final class StartGates {
 
     private NextStep showLog() {
         return spelling.here("To read etcd's log", Control.LOG);
+    }
+
+    /**
+     * Checks another's start of a member whose owner lives. The owner's command may yet restart etcd, after that start has
+     * let the next member go down.
+     */
+    public static GateView noLiveOwner(
+            String owner, String task, ClusterView cluster, Set<GateId> overrides, Spelling spelling) {
+        GateResult result = cluster.quorum() == Quorum.LOST
+                ? pass("The quorum needs this member.")
+                : fail(
+                        owner + " is still running " + task + ", and starts the member afterward.",
+                        spelling.spell(Steps.AWAIT_OWNER));
+        return result.toView(GateId.NO_LIVE_OWNER, /* hard= */ false, overrides);
     }
 
     /** Checks the start of a member that was stopped for a rebuild on the host of {@code source}. */

@@ -206,9 +206,14 @@ class StartGatesTest extends AbstractGatesTest {
                 .servedBy(id(9), OTHER_CLUSTER)
                 .alarm(1, "CORRUPT")
                 .settle(Duration.ofSeconds(2));
-        // The operation checks the connectivity once these have passed, and the rebuild before the start.
+        // The operation checks the connectivity once these have passed, and the rebuild and the owner before the start.
         assertEquals(
-                Set.of(GateId.NO_ALARM, GateId.SETTLED, GateId.PEER_CONNECTIVITY, GateId.NOT_REBUILT),
+                Set.of(
+                        GateId.NO_ALARM,
+                        GateId.SETTLED,
+                        GateId.PEER_CONNECTIVITY,
+                        GateId.NOT_REBUILT,
+                        GateId.NO_LIVE_OWNER),
                 GateId.findAll(GateId.overridableNames(OperationKind.START)));
         assertOverridden(soft, allFailing, Set.of());
     }
