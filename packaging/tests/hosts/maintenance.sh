@@ -205,7 +205,7 @@ scenario_maintenance_systemctl_stop_after_failed_restart() {
     expected_down=(host2)
     assert fail_restart_with Restart=on-failure RestartSec=3 || return 1
     assert on_host host2 systemctl stop etcd || return 1
-    assert await 30 health_mentions host2 'stopped externally' || return 1
+    assert await 30 health_mentions host2 'etcd-agentctl start' || return 1
     stays_down_until_start
 }
 

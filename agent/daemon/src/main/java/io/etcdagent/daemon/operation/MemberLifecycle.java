@@ -25,7 +25,6 @@ import io.etcdagent.daemon.operation.member.MemberStart;
 import io.etcdagent.daemon.operation.member.RescueTimerRenewal;
 import io.etcdagent.daemon.operation.member.UnsafeStartException;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
-import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -113,6 +112,11 @@ public final class MemberLifecycle {
             log.warn("{}", e.getMessage());
             return false;
         }
+    }
+
+    /** Like the method above, for the unit's present state. */
+    public boolean isStoppedExternally() {
+        return localEtcd.unit().findState().filter(this::isStoppedExternally).isPresent();
     }
 
     public boolean isRemoved(MemberId member) {
@@ -225,7 +229,7 @@ public final class MemberLifecycle {
         List<String> priorFailures = priorFailure == null ? List.of() : List.of(priorFailure);
         MemberStart start = newStart(run);
         start.useBriefProgress();
-        start.yieldToStop(this::isStoppedExternally);
+        start.yieldToStop(this::isStoppedExternally, run.checkpoint()::isPreviousInvocation);
         // Start etcd first, so that a slow write cannot prolong the downtime.
         start.startIfNotRunning();
         if (start.unsafeStart().isPresent()) {
@@ -240,16 +244,11 @@ public final class MemberLifecycle {
         if (start.unsafeStart().isPresent()) {
             return holdDown(run, start.unsafeStart().get(), priorFailures);
         }
-        if (!failedGates.isEmpty()
-                && (start.wasStoppedExternally()
-                        || (start.hasSeenRunning()
-                                && localEtcd
-                                        .unit()
-                                        .findState()
-                                        .filter(this::isStoppedExternally)
-                                        .isPresent()))) {
+        if (start.wasStoppedExternally()
+                || (!failedGates.isEmpty() && start.hasSeenRunning() && isStoppedExternally())) {
             return run.yieldToExternalStop(localEtcd.spelling());
         }
+        run.setEtcdSeenRunning(start.hasSeenRunning());
 
         String label = run.node().label();
         String action = "restarted";
@@ -274,10 +273,7 @@ public final class MemberLifecycle {
                                 .map(gate -> gate.withNext(List.of()))
                                 .toList());
             }
-            NextStep takeOver = NextStep.here(
-                    "To take over manually", new Shell("systemctl stop etcd-agent etcd-agent-rescue.timer"));
-            return OperationResult.unfinished(notice.withNext(takeOver.optional()))
-                    .withGates(failedGates);
+            return OperationResult.unfinished(notice).withGates(failedGates);
         }
         if (failedGates.isEmpty() && !start.hasAttemptedStart()) {
             // Another program has started etcd, perhaps before its data directory was moved or replaced.

@@ -100,6 +100,7 @@ public final class OperationRun {
     private @Nullable StoredDisruption record;
 
     private boolean recordWriteAttempted;
+    private boolean etcdSeenRunning;
 
     /**
      * Creates a run without starting it.
@@ -404,6 +405,15 @@ public final class OperationRun {
         advanceRecord(Phase.START);
         return OperationResult.unfinished(holdDownNotice(node.label(), priorFailures, spelling))
                 .withGates(List.of(cause.gate()));
+    }
+
+    void setEtcdSeenRunning(boolean seen) {
+        etcdSeenRunning = seen;
+    }
+
+    /** Returns whether the operation's last start has taken effect, so that an inactive unit shows a stop by somebody else. */
+    public boolean hasSeenEtcdRunning() {
+        return etcdSeenRunning;
     }
 
     /** Ends the operation with etcd down, because another program has stopped it. The disruption record is kept. */

@@ -474,6 +474,10 @@ public final class SimulatedUnit implements EtcdUnit {
     }
 
     private void queueStop() {
+        if (autoRestartPending) {
+            // systemd leaves a unit inactive if it is stopped between two attempts.
+            recordResult("success");
+        }
         shouldRun = false;
         autoRestartPending = false;
         startRequested = false;

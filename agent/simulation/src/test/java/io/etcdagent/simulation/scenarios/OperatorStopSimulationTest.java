@@ -35,17 +35,35 @@ class OperatorStopSimulationTest {
             AtomicBoolean broken = failRestart(fixture, host);
             assertTrue(Objects.requireNonNull(fixture.lastOperation(host).notice()).next().stream()
                     .anyMatch(step -> step.is(Operate.STOP)));
-            if (fixture.random.nextBoolean()) {
+            boolean isolated = fixture.random.nextBoolean();
+            if (isolated) {
                 fixture.etcd.isolate(host.name());
             }
             scheduler.sleep(scheduler.randomLogDuration(Duration.ofMinutes(2)), "the operator reads the result");
 
+            long deadline = scheduler.deadlineAfter(Duration.ofSeconds(3));
             assertEquals(
                     OperationState.SUCCEEDED,
                     complete(fixture, host, OperationKind.STOP).state());
+            assertTrue(isolated || scheduler.nanos() < deadline, "the stop has waited for further attempts");
 
             broken.set(false);
             fixture.etcd.healPartitions();
+            assertStaysDownUntilStart(fixture, host);
+        });
+    }
+
+    @Test
+    void systemctlStop_rightAfterFailedRestart_isNotUndone() {
+        Scheduler.runSample(4, scheduler -> {
+            RepairFixture fixture = new RepairFixture(scheduler, 3);
+            SimulatedHost host = fixture.hosts.get(0);
+            host.unit().setRestartPolicy(RestartPolicy.ALWAYS);
+            AtomicBoolean broken = failRestart(fixture, host);
+
+            host.unit().stopManually();
+
+            broken.set(false);
             assertStaysDownUntilStart(fixture, host);
         });
     }

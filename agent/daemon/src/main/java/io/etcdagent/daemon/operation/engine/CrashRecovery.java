@@ -39,6 +39,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -94,6 +95,7 @@ final class CrashRecovery {
     private final MembershipCleanup membershipCleanup;
     private final BootIdSource bootIdSource;
     private final Heartbeat heartbeat;
+    private final BooleanSupplier hasWaitingRequest;
     private final Time time;
 
     /** Renews the rescue timer across passes, because a member can be down for hours while a pass takes seconds. */
@@ -110,6 +112,7 @@ final class CrashRecovery {
             MembershipCleanup membershipCleanup,
             BootIdSource bootIdSource,
             Heartbeat heartbeat,
+            BooleanSupplier hasWaitingRequest,
             Time time) {
         this.unit = services.localEtcd().unit();
         this.disruptionRecord = services.coordination().record();
@@ -119,6 +122,7 @@ final class CrashRecovery {
         this.membershipCleanup = membershipCleanup;
         this.bootIdSource = bootIdSource;
         this.heartbeat = heartbeat;
+        this.hasWaitingRequest = hasWaitingRequest;
         this.time = time;
         this.timer = new RescueTimerRenewal(unit, time);
     }
@@ -357,6 +361,11 @@ final class CrashRecovery {
             logStartFailure(checkpoint.operationId(), e);
             return Optional.of(START_FAILED);
         }
+    }
+
+    /** Takes over from an operation that has seen its start take effect, so that a stop right after its failure holds. */
+    void noteStart(String operationId) {
+        startedOperationId = operationId;
     }
 
     private boolean hasStartedEtcd(@Nullable OperationCheckpoint checkpoint) {
@@ -618,8 +627,7 @@ final class CrashRecovery {
         if (isFinal(failedGates)) {
             return completeVerification(stored, failedGates);
         }
-        if (hasStartedEtcd(stored.running())
-                && readUnitState().filter(lifecycle::isStoppedExternally).isPresent()) {
+        if (hasStartedEtcd(stored.running()) && lifecycle.isStoppedExternally()) {
             return yieldToExternalStop(stored.running(), stored.node().label());
         }
         return new PendingWork.Unfinished(
@@ -637,7 +645,7 @@ final class CrashRecovery {
             return completeVerification(stored, failedGates);
         }
         String label = stored.node().label();
-        if (readUnitState().filter(lifecycle::isStoppedExternally).isPresent()) {
+        if (lifecycle.isStoppedExternally()) {
             return pendingExternalStop(label);
         }
         return new PendingWork.Unfinished(
@@ -653,9 +661,11 @@ final class CrashRecovery {
         MemberStart start = lifecycle.newResumedStart(stored.node(), stored.running(), timer, new LoggingListener());
         OperationCheckpoint running = stored.running();
         if (running != null) {
-            start.yieldToStop(lifecycle::isStoppedExternally);
+            start.yieldToStop(lifecycle::isStoppedExternally, running::isPreviousInvocation);
         }
         Deadline deadline = time.after(PASS_TIMEOUT);
+        // The request may be an operator's stop, which further attempts would defy.
+        start.endWaitIf(hasWaitingRequest);
         List<GateView> failedGates =
                 onlyIfCrashed ? start.awaitHealthy(deadline) : start.startAndAwaitHealthy(deadline);
         if (start.hasAttemptedStart() || start.wasStoppedExternally()) {

@@ -77,6 +77,10 @@ final class OperationSlot {
         wakeUp.raise();
     }
 
+    synchronized boolean hasScheduled() {
+        return scheduled != null;
+    }
+
     synchronized Optional<TrackedOperation> takeScheduled() {
         Optional<TrackedOperation> next = Optional.ofNullable(scheduled);
         scheduled = null;

@@ -105,7 +105,7 @@ record OperationWorker(
     private void updatePendingWork(OperationRun run, OperationResult result, boolean resumed)
             throws InterruptedException {
         OperationCheckpoint checkpoint = run.checkpoint();
-        resumption.onEnded(checkpoint, result);
+        resumption.onEnded(run, result);
         if (checkpoint.holdDownReason() != null) {
             resumption.runPass();
         } else if (result.unfinished()) {

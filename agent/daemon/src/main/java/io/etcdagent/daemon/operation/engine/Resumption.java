@@ -6,6 +6,7 @@ import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
+import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.ResumableOperation;
@@ -71,12 +72,21 @@ final class Resumption {
         this.bootIdSource = bootIdSource;
         this.time = factory.time();
         this.crashRecovery = new CrashRecovery(
-                services, checkpoint -> restore(checkpoint).cleanUp(), bootIdSource, factory.heartbeat(), time);
+                services,
+                checkpoint -> restore(checkpoint).cleanUp(),
+                bootIdSource,
+                factory.heartbeat(),
+                slot::hasScheduled,
+                time);
     }
 
     /** Notes the end of an attempt. A membership change that it has left unfinished is not resumed at once. */
-    void onEnded(OperationCheckpoint checkpoint, OperationResult result) {
-        nextResume = result.unfinished() && checkpoint.plannedState().isChange() ? time.after(RESUME_DELAY) : null;
+    void onEnded(OperationRun run, OperationResult result) {
+        nextResume =
+                result.unfinished() && run.checkpoint().plannedState().isChange() ? time.after(RESUME_DELAY) : null;
+        if (run.hasSeenEtcdRunning()) {
+            crashRecovery.noteStart(run.id());
+        }
     }
 
     /** Runs one pass, and publishes the work that remains. */

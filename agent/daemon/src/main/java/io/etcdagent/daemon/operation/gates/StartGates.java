@@ -23,6 +23,7 @@ import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.GateView.RetryOption;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Place;
 import java.time.Duration;
@@ -324,8 +325,9 @@ public final class StartGates {
         GateResult result = cluster.quorum() == Quorum.LOST
                 ? pass("The quorum needs this member.")
                 : fail(
-                        owner + " is still running " + task + ", and starts the member afterward.",
-                        spelling.spell(Steps.AWAIT_OWNER));
+                                owner + " is still running " + task + ", and starts the member afterward.",
+                                spelling.spell(Steps.AWAIT_OWNER))
+                        .withRetry(RetryOption.override(GateId.NO_LIVE_OWNER));
         return result.toView(GateId.NO_LIVE_OWNER, /* hard= */ false, overrides);
     }
 

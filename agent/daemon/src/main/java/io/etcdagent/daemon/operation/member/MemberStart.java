@@ -17,6 +17,7 @@ import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -60,9 +61,13 @@ public final class MemberStart {
     /** Tells an inactive unit that was stopped from one that has ended by itself. Null if etcd is started either way. */
     private @Nullable Predicate<UnitState> stopProof;
 
+    /** Matches the etcd that the agent has asked to stop. That request may take effect late, and is nobody else's. */
+    private Predicate<UnitState> isPreviousInvocation = state -> false;
+
     /** Whether etcd was seen running since the latest start request, which may also fail and leave the unit inactive. */
     private boolean seenRunning;
 
+    private BooleanSupplier superseded = () -> false;
     private boolean stoppedExternally;
     private boolean briefProgress;
     private boolean startRefused;
@@ -100,7 +105,7 @@ public final class MemberStart {
         unsafeStart = null;
         UnitState state = unit.findState().orElse(null);
         if (state != null && RUNNING_STATES.contains(state.activeState())) {
-            seenRunning = true;
+            seenRunning |= isNewInvocationRunning(state);
             return;
         }
         if (state != null && isLeftToOthers(state)) {
@@ -147,11 +152,21 @@ public final class MemberStart {
     }
 
     /** From now on, another program's stop is neither canceled nor undone, if systemd lets us tell it from a failure. */
-    public void yieldToStop(Predicate<UnitState> proof) {
+    public void yieldToStop(Predicate<UnitState> proof, Predicate<UnitState> previousInvocation) {
         stopProof = proof;
+        isPreviousInvocation = previousInvocation;
     }
 
-    /** Returns whether such a stop has ended the wait. */
+    private boolean isNewInvocationRunning(UnitState state) {
+        return RUNNING_STATES.contains(state.activeState()) && !isPreviousInvocation.test(state);
+    }
+
+    /** Ends any wait early once the condition holds. */
+    public void endWaitIf(BooleanSupplier condition) {
+        superseded = condition;
+    }
+
+    /** Returns whether another program's stop has ended the wait. */
     public boolean wasStoppedExternally() {
         return stoppedExternally;
     }
@@ -251,10 +266,13 @@ public final class MemberStart {
             long attemptNanos = time.nanos();
             beforeObservation.run();
             HealthObservation observation = observer.observe();
-            seenRunning |= observation.unitMatches(state -> RUNNING_STATES.contains(state.activeState()));
+            seenRunning |= observation.unitMatches(this::isNewInvocationRunning);
             List<GateView> failedGates = Gate.failed(gates.check(observation));
             boolean timedOut = hasTimedOut(deadline, failedGates);
-            if (failedGates.isEmpty() || timedOut || stoppedExternally || isFatal.test(observation)) {
+            // A mismatch counts only once it has lasted.
+            boolean interrupted =
+                    stoppedExternally || (superseded.getAsBoolean() && !StartGates.isMismatch(failedGates));
+            if (failedGates.isEmpty() || timedOut || interrupted || isFatal.test(observation)) {
                 return failedGates;
             }
             listener.reportWaiting(failedGates);

@@ -249,6 +249,7 @@ public final class TestEngine {
                 checkpoint -> ((ResumableOperation) newOperation(checkpoint)).cleanUp(),
                 () -> EngineFixture.BOOT_ID,
                 new Heartbeat(time::nanos),
+                () -> false,
                 time);
     }
 
