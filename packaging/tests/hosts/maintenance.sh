@@ -209,6 +209,16 @@ scenario_maintenance_systemctl_stop_after_failed_restart() {
     stays_down_until_start
 }
 
+scenario_maintenance_stop_after_hanging_start() {
+    expected_down=(host2)
+    assert on_host host2 sh -c 'echo ETCD_AGENT_VERIFY_TIMEOUT=10 >>/etc/default/etcd-agent && systemctl restart etcd-agent' || return 1
+    assert await_idle_cluster || return 1
+    assert fail_restart_with 'ExecStartPre=/bin/sh -c "while test -e /run/broken; do sleep 1; done"' || return 1
+    assert exits_with 0 ctl host2 stop || return 1
+    assert on_host host2 sed -i /^ETCD_AGENT_VERIFY_TIMEOUT=10/d /etc/default/etcd-agent || return 1
+    stays_down_until_start
+}
+
 # fail_restart_with LINE…: etcd fails to start for as long as /run/broken exists, which no preflight can know.
 fail_restart_with() {
     add_drop_in host2 etcd.service '[Unit]' StartLimitIntervalSec=0 '[Service]' "$@" 'ExecStartPre=/usr/bin/test ! -e /run/broken' &&

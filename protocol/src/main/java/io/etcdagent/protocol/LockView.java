@@ -26,6 +26,17 @@ public record LockView(
         this(holder, queue, disruption, disruption == null ? List.of() : disruption.removalSteps());
     }
 
+    /** Returns the view without the step for a host that is lost. */
+    public LockView withoutForcedUnlock() {
+        return new LockView(
+                holder,
+                queue,
+                disruption,
+                next.stream()
+                        .filter(step -> step.condition() != NextStep.Condition.HOST_LOST)
+                        .toList());
+    }
+
     /**
      * A holder of the restart lock or a waiter.
      *
@@ -78,7 +89,8 @@ public record LockView(
                 case STOP, GUARD ->
                     List.of(NextStep.forUnit(Place.named(host), "To end the maintenance", Operate.START));
                 case REBOOT_LOCK ->
-                    List.of(NextStep.forUnit(Place.named(host), "To release the lock without a reboot", Operate.START));
+                    List.of(NextStep.forUnit(
+                            Place.named(host), "Wait for the reboot. If it is not going to happen", Operate.START));
                 default -> List.of();
             };
         }

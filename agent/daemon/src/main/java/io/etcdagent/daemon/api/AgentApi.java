@@ -97,7 +97,8 @@ public record AgentApi(
                 services.observer(),
                 coordination.record(),
                 services.lifecycle().starter(),
-                reports.operations());
+                reports.operations(),
+                host.time());
         RollbackAcceptance acceptance = new RollbackAcceptance(
                 services.localEtcd(),
                 services.observer(),
@@ -116,7 +117,7 @@ public record AgentApi(
                 health,
                 new OperationsApi(reports.operations(), restartCheck),
                 new RolloutsApi(reports.rollouts(), counters::recordRefusals),
-                new LockApi(coordination, unlocker, access),
+                new LockApi(coordination, unlocker, access, host.time()),
                 new DataApi(DataReader.create(host, access, cluster.damage(), health, reads)),
                 acceptance::accept,
                 reports.localChecks().guard()::decide,

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberList;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.Coordination;
 import io.etcdagent.daemon.operation.engine.DisruptionUnlocker;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
@@ -34,22 +35,29 @@ final class LockApi implements AgentApi.Locks {
     private final DisruptionRecord record;
     private final DisruptionUnlocker unlocker;
     private final ClusterAccess cluster;
+    private final Time time;
 
-    LockApi(Coordination coordination, DisruptionUnlocker unlocker, ClusterAccess cluster) {
+    LockApi(Coordination coordination, DisruptionUnlocker unlocker, ClusterAccess cluster, Time time) {
         this.lock = coordination.lock();
         this.record = coordination.record();
         this.unlocker = unlocker;
         this.cluster = cluster;
+        this.time = time;
     }
 
     @Override
     public LockView lock() throws ApiException {
         try {
             RestartLock.LockQueue queue = lock.queue();
-            return new LockView(
+            Optional<DisruptionRecord.StoredDisruption> stored = record.read();
+            LockView view = new LockView(
                     queue.holder().map(this::holderView).orElse(null),
                     queue.waiters().stream().map(this::holderView).toList(),
-                    record.read().map(DisruptionRecord.StoredDisruption::toView).orElse(null));
+                    stored.map(DisruptionRecord.StoredDisruption::toView).orElse(null));
+            return stored.filter(found -> found.disruption().isRecentReboot(time.now()))
+                            .isPresent()
+                    ? view.withoutForcedUnlock()
+                    : view;
         } catch (CoordinationException e) {
             throw quorumUnavailable(e);
         }

@@ -87,7 +87,7 @@ public sealed class StopOperation extends Operation permits RebootStopOperation,
     private boolean isDown() {
         HealthObservation observation = observer.observe();
         ClusterView cluster = observation.cluster();
-        return observation.unitMatches(unit -> unit.isDown() || unit.isAutoRestarting())
+        return observation.unitMatches(unit -> unit.isDown() || unit.isBeforeMainProcess())
                 || (observation.isInRestartLoop()
                         && cluster.localMember().filter(cluster::isServing).isEmpty());
     }

@@ -680,14 +680,15 @@ class MaintenanceSimulationTest {
 
             for (boolean offered : List.of(false, true)) {
                 schedule.scheduler.sleep(Duration.ofMinutes(6), "the host is off");
-                List<NextStep> steps = schedule.shell
-                        .health(schedule.hosts.get(1))
-                        .orElseThrow()
-                        .next();
-                assertEquals(
-                        offered,
-                        steps.stream().anyMatch(step -> step.condition() == NextStep.Condition.HOST_LOST),
-                        steps::toString);
+                SimulatedHost other = schedule.hosts.get(1);
+                for (List<NextStep> steps : List.of(
+                        schedule.shell.health(other).orElseThrow().next(),
+                        other.call(api -> api.locks().lock()).orElseThrow().next())) {
+                    assertEquals(
+                            offered,
+                            steps.stream().anyMatch(step -> step.condition() == NextStep.Condition.HOST_LOST),
+                            steps::toString);
+                }
             }
         });
     }

@@ -15,7 +15,9 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.LockView.DisruptionView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
+import java.time.DateTimeException;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -29,6 +31,9 @@ import org.slf4j.LoggerFactory;
  * an earlier attempt of the same write succeeded but its response was lost.
  */
 public final class DisruptionRecord {
+
+    /** How long a reboot may take before the loss of its host is considered. The client of a list waits as long. */
+    private static final Duration REBOOT_TIMEOUT = Duration.ofMinutes(10);
 
     /**
      * Describes planned downtime of a member. Also used as the value of an operation's key in the restart lock queue.
@@ -61,6 +66,23 @@ public final class DisruptionRecord {
         /** Returns what the owner is running, if the member is still stopped for that. */
         public Optional<String> findLiveOwnerTask() {
             return Optional.ofNullable(ownerTask).filter(task -> state() == MemberState.STOPPED);
+        }
+
+        /**
+         * Returns whether a reboot that began with this record would still be normal. The record's time is from another
+         * clock, which is good enough for advice.
+         */
+        public boolean isWithinRebootTime(Instant now) {
+            try {
+                return Duration.between(Instant.parse(since), now).abs().compareTo(REBOOT_TIMEOUT) < 0;
+            } catch (DateTimeException e) {
+                return false;
+            }
+        }
+
+        /** Returns whether it is too early to ask if the host is lost. */
+        public boolean isRecentReboot(Instant now) {
+            return plannedState() == MemberState.REBOOTING && isWithinRebootTime(now);
         }
 
         private Disruption withPhase(Phase nextPhase) {

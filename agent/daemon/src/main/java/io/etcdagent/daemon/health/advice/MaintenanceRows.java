@@ -12,16 +12,10 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
 import io.etcdagent.protocol.UnlockRequest;
-import java.time.DateTimeException;
-import java.time.Duration;
-import java.time.Instant;
 import java.util.Optional;
 
 /** Plans for a member that is under maintenance, on this host or another. */
 final class MaintenanceRows extends Rows {
-
-    /** How long a reboot may take before the loss of its host is considered. The client of a list waits as long. */
-    private static final Duration REBOOT_TIMEOUT = Duration.ofMinutes(10);
 
     MaintenanceRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -63,7 +57,10 @@ final class MaintenanceRows extends Rows {
         String purpose = findCause(member.stream().toList()).isPresent() ? "To see the fix" : describePurpose(record);
         Plan plan = Plan.of(
                 RepairAction.DIAGNOSE, Step.FIND_CAUSE.withPurpose(purpose).on(record.host()));
-        if (reachable || mayBeRebooting(record)) {
+        // Any maintenance may include a reboot, which looks just like this.
+        if (reachable
+                || (record.plannedState().awaitsStart()
+                        && record.isWithinRebootTime(gates.observation().observedAt()))) {
             return plan;
         }
         return plan.or(onTargetHost(UnlockRequest.forceStep(record.operation(), record.host())));
@@ -79,19 +76,6 @@ final class MaintenanceRows extends Rows {
         }
         return (state.disruption().isPresent() || state.intent() != Intent.NONE)
                 && (!state.needsNewData() || (awaitsReboot() && state.data() == Data.ABSENT));
-    }
-
-    /** A command may have rebooted its host too. The record's time is from another clock, which is good enough for advice. */
-    private boolean mayBeRebooting(Disruption record) {
-        try {
-            Duration age = Duration.between(
-                            Instant.parse(record.since()), gates.observation().observedAt())
-                    .abs();
-            return (record.plannedState() == MemberState.REBOOTING || record.ownerTask() != null)
-                    && age.compareTo(REBOOT_TIMEOUT) < 0;
-        } catch (DateTimeException e) {
-            return false;
-        }
     }
 
     private static String describePurpose(Disruption record) {

@@ -91,7 +91,7 @@ final class FailureCatalog {
                     .kind(UNIT_STATE)
                     .provenBy(Evidence::stoppedForMaintenance)
                     .describe("{member} was stopped for maintenance by this agent.")
-                    .explain("The member stays down until an operator starts it.")
+                    .explain("The member stays down until its maintenance is ended.")
                     .build("Do not start {unit} with systemctl, because the disruption record would remain."),
             failure(DiagnosisId.UNIT_MASKED, FATAL)
                     .provenBy(unitFailure(UnitException.Kind.MASKED))

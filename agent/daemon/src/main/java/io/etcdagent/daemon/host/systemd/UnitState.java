@@ -72,6 +72,11 @@ public record UnitState(
         return activeState == ActiveState.ACTIVATING && subState.startsWith("auto-restart");
     }
 
+    /** Returns whether systemd is starting the unit, but has no etcd running: it waits to try again, or for ExecStartPre=. */
+    public boolean isBeforeMainProcess() {
+        return isAutoRestarting() || (activeState == ActiveState.ACTIVATING && subState.equals("start-pre"));
+    }
+
     /** Returns whether etcd is running but has not reported readiness yet. This excludes ExecStartPost=. */
     public boolean isAwaitingReadiness() {
         return activeState == ActiveState.ACTIVATING && subState.equals("start");

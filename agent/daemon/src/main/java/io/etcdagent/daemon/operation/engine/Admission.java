@@ -14,6 +14,7 @@ import io.etcdagent.daemon.operation.engine.OperationRegistry.TrackedOperation;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException.Reason;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -22,6 +23,7 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.Phase;
 import io.etcdagent.protocol.Problem.ConflictView;
 import java.time.Duration;
 import java.util.List;
@@ -112,8 +114,8 @@ record Admission(
     }
 
     /** Returns whether the request takes the place of the unfinished operation. */
-    private static boolean takesOver(OperationRequest request, OperationCheckpoint unfinished, Intent intent) {
-        MemberState planned = MemberState.plannedBy(request.kind());
+    private static boolean takesOver(
+            OperationRequest request, MemberState planned, OperationCheckpoint unfinished, Intent intent) {
         if (planned == MemberState.STOPPED) {
             return intent != Intent.OPERATING && unfinished.storedState().yieldsToStop();
         }
@@ -134,13 +136,14 @@ record Admission(
                     kind.displayName() + " refused.",
                     List.of(GateView.fail(GateId.SAME_MEMBER, copy, NextStep.findCause())));
         }
-        refuseIfOccupied();
+        MemberState planned = MemberState.plannedBy(kind);
+        refuseIfOccupied(planned);
 
         PendingWork pending = slot.pendingWork();
         Intent intent = pending.intent();
         boolean admitted = intent.admits(kind)
                 || checkpoint
-                        .filter(unfinished -> takesOver(request, unfinished, intent))
+                        .filter(unfinished -> takesOver(request, planned, unfinished, intent))
                         .isPresent();
         // A host whose member is unhealthy may not be a member at all, which is the better reason for a refusal.
         if (!admitted && intent != Intent.KEEP_RUNNING) {
@@ -158,11 +161,16 @@ record Admission(
         return node;
     }
 
-    private void refuseIfOccupied() throws RequestRefusedException {
+    private void refuseIfOccupied(MemberState planned) throws RequestRefusedException {
         OperationView running = slot.current().orElse(null);
         if (running != null) {
             Notice notice = Notice.of("Another operation (" + running.kind().wireName() + ") is running on this node.")
                     .withNext(NextCommands.LIST_OPERATIONS);
+            if (planned == MemberState.STOPPED && running.phase() == Phase.VERIFY) {
+                notice = notice.withDetail("It waits for etcd for up to "
+                        + Durations.format(services.lifecycle().verifyTimeout())
+                        + ". Repeat the stop when it has ended.");
+            }
             throw new RequestRefusedException(Reason.CONFLICT, notice, ConflictView.of(running));
         }
     }

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.gates.RequestRefusedException;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
@@ -41,18 +42,21 @@ public final class DisruptionUnlocker {
     private final DisruptionRecord disruptionRecord;
     private final EtcdStarter starter;
     private final Operations operations;
+    private final Time time;
 
     public DisruptionUnlocker(
             LocalEtcd localEtcd,
             ClusterObserver observer,
             DisruptionRecord disruptionRecord,
             EtcdStarter starter,
-            Operations operations) {
+            Operations operations,
+            Time time) {
         this.localEtcd = localEtcd;
         this.observer = observer;
         this.disruptionRecord = disruptionRecord;
         this.starter = starter;
         this.operations = operations;
+        this.time = time;
     }
 
     /**
@@ -83,12 +87,15 @@ public final class DisruptionUnlocker {
         }
         if (!force) {
             if (!local) {
-
                 Notice notice = Notice.of("Unlock refused: the record belongs to the agent on " + label
                                 + ", whose operation may still be in progress.")
-                        .withNext(UnlockRequest.step(operationId, disruption.host()))
-                        .withNext(localEtcd.spelling().spell(UnlockRequest.forceStep(operationId, disruption.host())));
-                throw refusal(notice);
+                        .withNext(UnlockRequest.step(operationId, disruption.host()));
+                throw refusal(
+                        disruption.isRecentReboot(time.now())
+                                ? notice
+                                : notice.withNext(localEtcd
+                                        .spelling()
+                                        .spell(UnlockRequest.forceStep(operationId, disruption.host()))));
             }
             refuseIfStillDisrupted(disruption, label);
         }

@@ -240,7 +240,8 @@ public final class TestEngine {
     }
 
     DisruptionUnlocker newUnlocker(Operations operations) {
-        return new DisruptionUnlocker(localEtcd, observer, coordination.record(), lifecycle.starter(), operations);
+        return new DisruptionUnlocker(
+                localEtcd, observer, coordination.record(), lifecycle.starter(), operations, time);
     }
 
     CrashRecovery newCrashRecovery() {
