@@ -82,6 +82,10 @@ public final class SimulatedUnit implements EtcdUnit {
     private boolean wrapperExiting;
 
     private boolean autoRestartPending;
+
+    /** Such a stop leaves the unit inactive, with the result of its last attempt. */
+    private boolean stoppedBetweenAttempts;
+
     private int restartCount;
     private Instant stateChangedAt;
 
@@ -401,6 +405,7 @@ public final class SimulatedUnit implements EtcdUnit {
 
     private void recordResult(String newResult) {
         result = newResult;
+        stoppedBetweenAttempts = false;
         stateChangedAt = clock.now();
     }
 
@@ -474,10 +479,7 @@ public final class SimulatedUnit implements EtcdUnit {
     }
 
     private void queueStop() {
-        if (autoRestartPending) {
-            // systemd leaves a unit inactive if it is stopped between two attempts.
-            recordResult("success");
-        }
+        stoppedBetweenAttempts |= autoRestartPending;
         shouldRun = false;
         autoRestartPending = false;
         startRequested = false;
@@ -582,7 +584,7 @@ public final class SimulatedUnit implements EtcdUnit {
             if (autoRestartPending) {
                 return ActiveState.ACTIVATING;
             }
-            return result.equals("success") ? ActiveState.INACTIVE : ActiveState.FAILED;
+            return result.equals("success") || stoppedBetweenAttempts ? ActiveState.INACTIVE : ActiveState.FAILED;
         }
         if (stopping && scheduler.nanos() >= stopStartsAtNanos) {
             return ActiveState.DEACTIVATING;

@@ -713,6 +713,24 @@ class AdviceSimulationTest {
         });
     }
 
+    @Test
+    void rolledBackMemberIsStoppedByOperator_stillDoesNotCompleteQuorum() {
+        assertRepaired(3, cluster -> {
+            SimulatedHost host = cluster.host1;
+            SimulatedHost.DiskImage image = host.saveDiskImage();
+            cluster.write(cluster.host2, LOST_WRITES);
+            cluster.fixture.scheduler.sleep(Duration.ofMinutes(5), "let the agent record the position");
+            cluster.interruptRestart(host, Duration.ofSeconds(1));
+            host.restoreDataVolume(image);
+            cluster.fixture.settle();
+
+            cluster.run(host, "stop", Outcome.SUCCEEDED);
+            cluster.run(host, "start", Outcome.REFUSED);
+
+            cluster.host2.powerOn();
+        });
+    }
+
     /** Crash recovery starts etcd after a short absence of the agent, and the rescue timer during a long one. */
     @ParameterizedTest
     @ValueSource(ints = {1, 900})
