@@ -132,7 +132,7 @@ with_native_ctl() {
 # with_packaged_agent RUNTIME COMMAND…
 with_packaged_agent() {
     local name=etcd-agent
-    [ "$1" = native ] || name=etcd-agent-jvm
+    [ "$1" = native ] || name='etcd-agent-jvm'
     dpkg-deb --extract packaging/target/"$name"_*.deb unpacked && "${@:2}" -Dagent.program="$(realpath unpacked/usr/sbin/etcd-agent)"
 }
 
