@@ -535,7 +535,7 @@ public final class RepairPlannerTest {
                 && (command.equals("recover") || command.equals("join"))) {
             return Optional.of(command + " fails the preflight");
         }
-        if (!isAdmitted(command, state.intent())) {
+        if (!isAdmitted(command, state.intent(), state.cluster().quorum())) {
             return Optional.of(command + " is not admitted");
         }
         boolean asks = (command.equals("recover") || command.equals("join"))
@@ -550,10 +550,14 @@ public final class RepairPlannerTest {
                 .map(gate -> command + " fails " + gate.name());
     }
 
-    private static boolean isAdmitted(String command, Intent intent) {
+    private static boolean isAdmitted(String command, Intent intent, Quorum quorum) {
         return switch (command) {
             case "stop", "alarms", "remove" -> intent == Intent.NONE;
-            case "start" -> intent == Intent.NONE || intent == Intent.KEEP_STOPPED;
+            // Without a quorum, the gate no-live-owner passes.
+            case "start" ->
+                intent == Intent.NONE
+                        || intent == Intent.KEEP_STOPPED
+                        || (intent == Intent.AWAIT_OWNER && quorum != Quorum.SERVING);
             default -> intent != Intent.OPERATING || command.equals("health");
         };
     }
