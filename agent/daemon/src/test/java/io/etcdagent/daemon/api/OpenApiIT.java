@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.api;
 
+import io.etcdagent.protocol.Routes;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.Curl;
@@ -26,7 +27,8 @@ final class OpenApiIT {
         agents.awaitHealthy();
         int requests = 0;
         for (String route : spec.operations().keySet()) {
-            if (!route.startsWith("GET ")) {
+            // The stream of an owner never ends, and has no content.
+            if (!route.startsWith("GET ") || route.contains(Routes.OWNERS)) {
                 continue;
             }
             OpenApiSpec.Example example = spec.examples(route).get(0);

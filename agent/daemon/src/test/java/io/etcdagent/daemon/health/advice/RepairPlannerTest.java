@@ -557,7 +557,7 @@ public final class RepairPlannerTest {
             case "start" ->
                 intent == Intent.NONE
                         || intent == Intent.KEEP_STOPPED
-                        || (intent == Intent.AWAIT_OWNER && quorum != Quorum.SERVING);
+                        || (intent == Intent.AWAIT_OWNER && quorum == Quorum.LOST);
             default -> intent != Intent.OPERATING || command.equals("health");
         };
     }

@@ -883,7 +883,7 @@ final class HostPreflightIT {
     @ValueSource(
             strings = {
                 "--wal-dir ''",
-                "--cors 'http://a, http://b'",
+                "--cors 'http://a:80, http://b:80'",
                 "--quota-backend-bytes -1",
                 "--wal-dir= --initial-cluster-token --x"
             })
