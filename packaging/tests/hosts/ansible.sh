@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # A host scenario that runs the example play of the Ansible role over SSH. Sourced after scenarios.sh, whose conventions
 # apply.
-# shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
+# shellcheck disable=SC2016,SC2034,SC2154 # dpkg-query expands its format; variables are shared with test.sh
 
 scenario_ansible_role() {
     local pid
@@ -38,9 +38,35 @@ scenario_ansible_role_protects_root() {
         assert output_lacks hook-ran && assert on_host host1 rm /var/lib/etcd/backups
 }
 
-# The hosts cannot reach a mirror, so apt must not have any sources to update.
+scenario_ansible_role_switches_and_removes() {
+    local pid other
+    { [ -d "$(play_directory)" ] || { assert create_admin_host && assert prepare_for_ansible host1 && assert install_example_play; }; } || return 1
+    other=$(find_package jvm deb) && pid=$(main_pid host1 etcd) || return 1
+    assert cp "$other" "$(play_directory)/other.deb" || return 1
+    assert play_changes 1 --limit host1 -e etcd_agent_package=other.deb || return 1
+    assert [ "$(installed_agent_package host1)" = etcd-agent-jvm ] || return 1
+    assert play_changes 1 --limit host1 || return 1
+    assert [ "$(installed_agent_package host1)" = etcd-agent ] || return 1
+    assert await_idle_cluster || return 1
+
+    expected_down=(host2)
+    assert exits_with 0 ctl host2 stop || return 1
+    assert exits_with 2 run_example_play --limit host1 -e etcd_agent_state=absent || return 1
+    assert exits_with 0 ctl host2 start || return 1
+    assert play_changes 1 --limit host1 -e etcd_agent_state=absent --check || return 1
+    assert [ "$(installed_agent_package host1)" = etcd-agent ] || return 1
+    assert play_changes 1 --limit host1 -e etcd_agent_state=absent || return 1
+    assert [ -z "$(installed_agent_package host1)" ] || return 1
+    assert play_changes 0 --limit host1 -e etcd_agent_state=absent || return 1
+    assert [ "$(main_pid host1 etcd)" = "$pid" ] || return 1
+    assert play_changes 1 --limit host1
+}
+
+installed_agent_package() { on_host "$1" dpkg-query -W -f '${db:Status-Status} ${Package}\n' 'etcd-agent*' 2>/dev/null | sed -n 's/^installed //p'; }
+
+# The hosts cannot reach the mirror in this list.
 prepare_for_ansible() {
-    : >"$(host_root "$1")/etc/apt/sources.list"
+    echo 'deb http://127.0.0.1:9/debian stable main' >"$(host_root "$1")/etc/apt/sources.list"
     exits_with 0 on_host "$1" dpkg --purge "$(package_name "$agent_runtime")"
 }
 

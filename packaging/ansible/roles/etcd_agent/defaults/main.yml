@@ -1,5 +1,8 @@
-# Required. The path of a .deb or an .rpm of etcd-agent or etcd-agent-jvm on the control node. To upgrade the agent,
-# change it to a package with a newer version.
+# "present" or "absent". The removal leaves etcd running, and keeps the backups. It fails while a member is under maintenance.
+etcd_agent_state: present
+
+# Required to install. The path of a .deb or an .rpm of etcd-agent or etcd-agent-jvm on the control node. To upgrade the
+# agent, or to switch between the two, name another package.
 etcd_agent_package: ""
 
 # The contents of /etc/default/etcd-agent; see etcd-agent(8). Health warns until the backup interval is set, or is off.

@@ -18,16 +18,25 @@
   when: not (ansible_check_mode and etcd_agent_copy is changed)
   block:
     - name: Install the .deb
-      ansible.builtin.apt:
-        deb: "{{ etcd_agent_package_copy }}"
-        update_cache: "{{ etcd_agent_copy is changed }}"
       when: etcd_agent_package.endswith('.deb')
+      block:
+        - name: Install it without refreshing the package lists, which needs no mirror unless a dependency is missing
+          ansible.builtin.import_tasks: apt.yml
+      rescue:
+        - name: Refresh the package lists
+          ansible.builtin.apt:
+            update_cache: true
+
+        - name: Install it with its dependencies
+          ansible.builtin.import_tasks: apt.yml
 
     # The packages are not signed.
     - name: Install the .rpm
       ansible.builtin.dnf:
         name: "{{ etcd_agent_package_copy }}"
         disable_gpg_check: true
+        # This lets etcd-agent and etcd-agent-jvm replace each other.
+        allowerasing: true
       when: etcd_agent_package.endswith('.rpm')
 
 # In check mode on a new host, the tasks that need the package's programs and units are skipped.
