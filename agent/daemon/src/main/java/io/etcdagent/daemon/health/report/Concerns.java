@@ -78,7 +78,10 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
         List<Concern> dataLoss = probes.dataLoss();
         List<Concern> quorum = probes.quorum();
         List<Concern> alarms = probes.alarms();
-        List<Concern> members = probes.members();
+        List<Concern> aboutMembers = probes.members();
+        List<Concern> members = aboutMembers.stream()
+                .filter(concern -> concern.rank().harm() != Harm.NONE)
+                .toList();
         List<Concern> host = probes.host();
         List<Concern> maintenance = inputs.maintenance().stream().toList();
         List<Concern> checks = inputs.fromChecks().stream()
@@ -93,7 +96,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
                         view.findings().stream()
                                 .filter(finding -> finding.rank(view).harm() == Harm.NONE)
                                 .map(finding -> describeWarning(finding, view)),
-                        inputs.fromChecks().stream()
+                        Stream.concat(inputs.fromChecks().stream(), aboutMembers.stream())
                                 .filter(check -> check.rank().harm() == Harm.NONE)
                                 .map(check ->
                                         check.consequenceIf(all.stream().anyMatch(problem -> covers(problem, check)))))

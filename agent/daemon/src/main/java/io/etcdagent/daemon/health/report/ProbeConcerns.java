@@ -12,6 +12,7 @@ import io.etcdagent.daemon.cluster.view.Rank.Harm;
 import io.etcdagent.daemon.cluster.view.RemainingQuorum;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
+import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
@@ -268,7 +269,17 @@ final class ProbeConcerns {
         // During an upgrade, the versions differ on purpose.
         if (versions.size() > 1 && inputs.maintenance().isEmpty()) {
             String groups = formatGroups(versions, " on ", version -> version);
-            concerns.add(impairment(DiagnosisId.MIXED_VERSIONS, "Members run different etcd versions: " + groups));
+            // etcd supports two adjacent minor versions, so one member may go first.
+            List<EtcdVersion> known = versions.keySet().stream()
+                    .flatMap(version -> EtcdVersion.parse(version).stream())
+                    .sorted()
+                    .toList();
+            boolean supported = known.stream()
+                    .allMatch(version -> version.canRunIn(known.get(0).withoutPatch()));
+            concerns.add(Concern.of(
+                    DiagnosisId.MIXED_VERSIONS,
+                    supported ? Harm.NONE : Harm.IMPAIRMENT,
+                    "Members run different etcd versions: " + groups));
         }
         if (view.statuses().anyMatch(MemberStatus::downgradeEnabled)) {
             concerns.add(impairment(

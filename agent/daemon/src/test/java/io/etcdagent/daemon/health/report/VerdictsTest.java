@@ -24,6 +24,7 @@ import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.time.Instant;
@@ -34,6 +35,7 @@ import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class VerdictsTest {
 
@@ -108,8 +110,8 @@ class VerdictsTest {
                         "(unstarted) (8000000000000003) was added with the peer URL http://127.0.0.3:2380 but has not joined yet."),
                 degraded(ClusterFixture.of(2).learner(3).applied(3, 1), M3 + " is a learner that has not caught up."),
                 degraded(
-                        threeMembers().version(3, "3.5.9"),
-                        "Members run different etcd versions: 3.4.23 on " + M1 + ", " + M2 + "; 3.5.9 on " + M3 + "."),
+                        threeMembers().version(3, "3.6.9"),
+                        "Members run different etcd versions: 3.4.23 on " + M1 + ", " + M2 + "; 3.6.9 on " + M3 + "."),
                 degraded(threeMembers().downgradeEnabled(2), "A downgrade is enabled"),
                 degraded(threeMembers().inCluster(3, OTHER_CLUSTER), M3 + " belongs to another cluster (bad)."),
                 degraded(
@@ -162,6 +164,18 @@ class VerdictsTest {
                                 EvidenceFixture.planFor(testCase.fixture()).stream()
                                         .map(NextStep::text))
                         .anyMatch(line -> line.contains(testCase.reason())),
+                report::toString);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"3.3.27", "3.4.30", "3.5.9"})
+    void report_adjacentVersions_onlyWarns(String version) {
+        HealthReport report = TestReports.of(threeMembers().version(3, version).observation(), RECENT_AGE);
+
+        assertEquals(HEALTHY, report.verdict());
+        assertTrue(
+                report.reasons().stream()
+                        .anyMatch(reason -> reason.is(DiagnosisId.MIXED_VERSIONS) && reason.is(Reason.Impact.WARNING)),
                 report::toString);
     }
 
