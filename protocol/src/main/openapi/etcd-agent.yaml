@@ -424,6 +424,9 @@ paths:
 
         A defragmentation with `ifRequired` is returned as succeeded, and is not stored, if no member requires one. If such
         a rollout is running already, the response is that rollout.
+
+        The kinds command, reboot and upgrade only record a rollout that the caller runs, and check only that no other is
+        active. The caller gives its operations the rollout's ID as their `requestId`, and reports its progress.
       parameters:
         - $ref: "#/components/parameters/IdempotencyKey"
       requestBody:
@@ -533,7 +536,9 @@ paths:
       operationId: abortRollout
       x-role: operate
       summary: Abort the rollout
-      description: A member that is already down is still started and verified. Takes no query parameters.
+      description: |
+        A member that is already down is still started and verified. If the rollout has ended, gives up the members that
+        it or an earlier one has left. Takes no query parameters.
       requestBody:
         required: true
         content:
@@ -542,6 +547,31 @@ paths:
             examples:
               current: { value: { } }
               byId: { value: { rollout: r1, reason: incident review } }
+      responses:
+        "200":
+          description: The current state of the rollout.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/RolloutView" }
+        default: { $ref: "#/components/responses/Problem" }
+
+  /v1/rollouts/current/report:
+    post:
+      operationId: reportRollout
+      x-role: operate
+      summary: Report on a rollout that the caller runs
+      description: |
+        Send a report to any agent every 5 seconds. After 20 seconds without one, the rollout is interrupted until the next.
+        Stop a member only if the response to the report that has it as running is in the state running.
+        Refused with 409 if another rollout has been started. Takes no query parameters.
+      requestBody:
+        required: true
+        content:
+          application/json:
+            schema: { $ref: "#/components/schemas/RolloutReport" }
+            examples:
+              heartbeat: { value: { rollout: r1 } }
+              end: { value: { rollout: r1, members: [{ id: 9bf1b35fc7761a23, state: succeeded }], end: succeeded } }
       responses:
         "200":
           description: The current state of the rollout.
@@ -1099,23 +1129,24 @@ components:
     RolloutState:
       description: |
         - planned: the result of a dry run. Nothing was written.
-        - running: the agents are executing the rollout.
+        - running: the agents or a client are executing the rollout.
         - paused: paused on request, by a member failure or by a missing agent. No further member is stopped.
         - succeeded: every member was completed and verified, or skipped.
         - failed: cannot be completed, and there is nothing to resume.
         - aborted: aborted on request.
+        - interrupted: its client has gone before the end. Another rollout can be started.
       type: string
-      x-extensible-enum: [planned, running, paused, succeeded, failed, aborted]
+      x-extensible-enum: [planned, running, paused, succeeded, failed, aborted, interrupted]
 
     RolloutKind:
-      description: The operation to run on each member. See OperationKind.
+      description: What is done to each member. The agents run restart and defragment, and a client runs the others.
       type: string
-      x-extensible-enum: [restart, defragment]
+      x-extensible-enum: [restart, defragment, command, reboot, upgrade]
 
     RolloutMemberState:
       description: |
         - pending: not started yet.
-        - running: the member's agent is running the operation.
+        - running: it is the member's turn.
         - succeeded: completed and verified.
         - failed: the operation failed or was refused.
         - skipped: skipped for the reason given in the message.
@@ -1380,6 +1411,7 @@ components:
         - compaction-helps
         - all-agents-running
         - no-other-rollout
+        - same-files
         - upgrade-path
         - upgrade-checked
         - settings-supported
@@ -1449,7 +1481,7 @@ components:
          rejected-connections, repeated-warning, failing-requests, settings-rejected, crashed-loading-data,
          unknown-error, preflight, start-blocked, volume-not-mounted,
          member-down, member-unknown, other-cluster, no-leader, learner-behind, alarm, mixed-versions,
-         stale-member-list, unit-state, unique-writes, maintenance, rollout-paused, pending-work, agent-setup,
+         stale-member-list, unit-state, unique-writes, maintenance, rollout-paused, rollout-unfinished, pending-work, agent-setup,
          agent-down, stale-report, quota-usage, compaction, fragmentation,
          start-at-boot, restart-pending, json-gateway, v2-data, v2-api-off, data-location, agent-login, backup-errors, backup-age,
          backup-schedule, guard, voters, defective-version, differences]
@@ -1884,7 +1916,7 @@ components:
     RequestKind:
       description: What an operator has asked for.
       type: string
-      x-extensible-enum: [start, stop, stop-and-start, guarded-restart, guarded-reboot, restart, reboot, upgrade, defragment, clear-alarm, leave, remove, recover, join, rebuild, restore, rolling-restart, rolling-reboot, rolling-defragment]
+      x-extensible-enum: [start, stop, stop-and-start, guarded-restart, guarded-reboot, restart, reboot, upgrade, defragment, clear-alarm, leave, remove, recover, join, rebuild, restore, rolling-restart, rolling-reboot, rolling-upgrade, rolling-defragment]
 
     RequestOutcome:
       description: "`undone`: the changes were taken back. `unfinished`: the client has not carried out the rest, or not yet."
@@ -2017,6 +2049,44 @@ components:
           description: The member names or hexadecimal IDs. Defaults to all voters and, except for a defragmentation, the learners that have a running agent.
           items: { type: string }
         dryRun: { type: boolean, default: false, description: Only plan the rollout and check the gates. }
+        subject: { type: string, maxLength: 500, description: "For a kind that a client runs: the name of the program, without arguments, or the version of an upgrade." }
+
+    RolloutReport:
+      description: Shows that the client of a rollout is alive. It has the whole progress, or none.
+      type: object
+      additionalProperties: false
+      required: [rollout]
+      properties:
+        rollout: { type: string, description: The ID of the rollout. }
+        members:
+          type: array
+          description: The state of each member. A member becomes running only while the rollout is.
+          items: { $ref: "#/components/schemas/MemberReport" }
+        afterPending: { type: array, items: { type: string }, description: See RolloutView. Ignored without members. }
+        end: { $ref: "#/components/schemas/RolloutState", description: "Set in the last report: succeeded, failed or interrupted." }
+
+    MemberReport:
+      type: object
+      additionalProperties: false
+      required: [id, state]
+      properties:
+        id: { type: string }
+        state: { $ref: "#/components/schemas/RolloutMemberState" }
+
+    UnfinishedRun:
+      description: What a client's rollout has left undone. The lists have the names of members, or their IDs.
+      type: object
+      required: [id, kind, reason, requestedBy, failed, left, busy, afterPending]
+      properties:
+        id: { type: string }
+        kind: { $ref: "#/components/schemas/RolloutKind" }
+        subject: { type: string }
+        reason: { type: string }
+        requestedBy: { type: string }
+        failed: { type: boolean, description: "Whether the client has ended the run at a failure, instead of being interrupted." }
+        left: { type: array, items: { type: string }, description: The members that still need their turn. }
+        busy: { type: array, items: { type: string }, description: The members whose hosts are completing their turn without the client. }
+        afterPending: { type: array, items: { type: string }, description: The members for which the caller's --after has not run. }
 
     RolloutChangeRequest:
       description: "Pauses, resumes or aborts the current rollout."
@@ -2066,6 +2136,12 @@ components:
           description: The members in their currently planned order.
           items: { $ref: "#/components/schemas/RolloutMemberView" }
         revision: { type: integer, format: int64, description: "The etcd revision of the latest change, which orders the states. 0 for a dry run." }
+        subject: { type: string, description: The program or the version of a rollout that a client runs. }
+        afterPending: { type: array, items: { type: string }, description: "The IDs of the members whose turn has begun, and for which the caller's --after has not run. Absent if it has no such line." }
+        earlier:
+          type: array
+          description: What earlier rollouts had left when this one began. This one may have done some of it since.
+          items: { $ref: "#/components/schemas/UnfinishedRun" }
 
     DbSizeChange:
       description: The size of a member's database file in bytes before and after defragmentation.

@@ -121,6 +121,7 @@ public enum DiagnosisId implements WireEnum {
     // The agents and their work
     MAINTENANCE,
     ROLLOUT_PAUSED,
+    ROLLOUT_UNFINISHED,
     PENDING_WORK,
     AGENT_SETUP,
     AGENT_DOWN,

@@ -128,6 +128,7 @@ public enum GateId implements WireEnum {
     ALL_AGENTS_RUNNING,
 
     NO_OTHER_ROLLOUT,
+    SAME_FILES("No host of the list lacks a file that the command names and another host has.", RESTART),
 
     // Before an upgrade
     UPGRADE_PATH,

@@ -23,9 +23,9 @@ public enum RequestKind implements WireEnum {
     JOIN("join", "in place of"),
     REBUILD("rebuild", ""),
     RESTORE("restore", "of"),
-    ROLLING_RESTART("rolling restart", ""),
-    /** Only in the history that version 0.5.0 has saved. */
-    ROLLING_REBOOT("rolling reboot", ""),
+    ROLLING_RESTART("rolling restart", "with"),
+    ROLLING_REBOOT("rolling reboot", "after"),
+    ROLLING_UPGRADE("upgrade", "to"),
     ROLLING_DEFRAGMENT("rolling defragmentation", "");
 
     private final String noun;

@@ -13,6 +13,7 @@ import org.jspecify.annotations.Nullable;
  *     learners that have a running agent
  * @param dryRun whether to plan the rollout and check the gates without starting it
  * @param overrides the soft gates to override on every member. Only {@code preflight} is allowed
+ * @param subject for a kind that needs a client: the name of the program, without arguments, or the version of an upgrade
  */
 @Json
 @RecordBuilder
@@ -27,7 +28,8 @@ public record RolloutRequest(
 
         boolean dryRun,
 
-        @Nullable List<String> overrides)
+        @Nullable List<String> overrides,
+        @Nullable String subject)
         implements RolloutRequestBuilder.With {
 
     /** Returns a request for all members with default options. */

@@ -5,7 +5,7 @@ public enum RolloutState implements WireEnum {
     /** The result of a dry run. Nothing was written to etcd. */
     PLANNED,
 
-    /** The agents are executing the rollout. */
+    /** The agents or a client are executing the rollout. */
     RUNNING,
 
     /** Paused on request or by a failure. No further member is stopped. */
@@ -18,5 +18,8 @@ public enum RolloutState implements WireEnum {
     FAILED,
 
     /** Aborted on request. */
-    ABORTED
+    ABORTED,
+
+    /** Its client has gone before the end. Another rollout can be started. */
+    INTERRUPTED
 }

@@ -17,6 +17,9 @@ import org.jspecify.annotations.Nullable;
  * @param members the members in their currently planned order
  * @param revision the etcd revision of the latest change, which is monotonic across agents. 0 for a dry run
  * @param notice the structured form of the message
+ * @param afterPending the IDs of the members whose turn has begun, and for which the caller's {@code --after} has not run. Null
+ *     if the caller has no such line
+ * @param earlier what earlier rollouts had left when this one began, if anything. See {@link UnfinishedRun#findAll}
  */
 @Json
 @RecordBuilder
@@ -40,7 +43,10 @@ public record RolloutView(
         List<GateView> gates,
         List<RolloutMemberView> members,
         long revision,
-        @Nullable Notice notice) {
+        @Nullable Notice notice,
+        @Nullable String subject,
+        @Nullable List<String> afterPending,
+        @Nullable List<UnfinishedRun> earlier) {
 
     /** Uses the text of the notice as the message, so that the two never differ. */
     public RolloutView {
@@ -56,11 +62,35 @@ public record RolloutView(
                 && membersInState(RolloutMemberState.RUNNING).isEmpty();
     }
 
-    /** Returns its kind and its progress, such as {@code rolling restart, 1 of 3 members done}. */
+    /** Returns whether the rollout is running or paused, which prevents starting another one. */
+    public boolean isActive() {
+        return state == RolloutState.RUNNING || state == RolloutState.PAUSED;
+    }
+
+    public boolean awaitsAfter(RolloutMemberView member) {
+        return afterPending != null && afterPending.contains(member.id());
+    }
+
+    /** Returns what selects the member in {@code --members}: its name, unless that is ambiguous or needs quoting. */
+    public String selectorOf(RolloutMemberView member) {
+        String name = member.name();
+        boolean usable = !name.isEmpty()
+                && NextStep.sanitizeName(name).equals(name)
+                && members.stream().filter(other -> other.name().equals(name)).count() == 1;
+        return usable ? name : member.id();
+    }
+
+    /**
+     * Returns its kind and its progress, such as {@code rolling restart, 1 of 3 members done}. If it depends on a client,
+     * also says whose that is, and why it runs.
+     */
     public String describeProgress() {
         long done = members.stream().filter(member -> member.state().isDone()).count();
         String name = kind.displayName().toLowerCase(Locale.ROOT);
-        return name + ", " + done + " of " + members.size() + " members done";
+        String progress = name + ", " + done + " of " + members.size() + " members done";
+        return kind.needsClient()
+                ? progress + ", by " + requestedBy + (reason.isEmpty() ? "" : ": " + reason)
+                : progress;
     }
 
     public List<RolloutMemberView> membersInState(RolloutMemberState memberState) {
@@ -100,7 +130,7 @@ public record RolloutView(
         /** Not started yet. */
         PENDING,
 
-        /** The member's agent is running the operation. */
+        /** It is the member's turn. */
         RUNNING,
 
         /** Completed and verified. */

@@ -28,6 +28,7 @@ public final class Routes {
     public static final String PAUSE_ROLLOUT = ROLLOUT + "/pause";
     public static final String RESUME_ROLLOUT = ROLLOUT + "/resume";
     public static final String ABORT_ROLLOUT = ROLLOUT + "/abort";
+    public static final String REPORT_ROLLOUT = ROLLOUT + "/report";
 
     public static final String BACKUPS = "/v1/backups";
     public static final String UPLOADS = "/v1/uploads";

@@ -20,6 +20,7 @@ import io.etcdagent.protocol.OperationsView;
 import io.etcdagent.protocol.Problem;
 import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Routes;
@@ -193,6 +194,11 @@ public final class AgentClient {
     /** Aborts the rollout. A member that is already down is still started again. */
     public RolloutView abortRollout(RolloutChangeRequest request) throws AgentException {
         return post(Routes.ABORT_ROLLOUT, request, Optional.empty(), RolloutView.class);
+    }
+
+    /** Reports on a rollout that this client runs, and returns its state. */
+    public RolloutView reportRollout(RolloutReport report) throws AgentException {
+        return post(Routes.REPORT_ROLLOUT, report, Optional.empty(), RolloutView.class);
     }
 
     /** Streams the state of the current rollout and its changes. */

@@ -7,6 +7,7 @@ import io.etcdagent.protocol.ShellWords;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Model.CommandSpec;
@@ -38,6 +39,9 @@ public final class FollowUpCommand {
     /** The arguments after {@code --}, which must stay last. */
     private List<String> trailing = List.of();
 
+    /** The options that the command has, if it was copied from a command line. */
+    private Set<String> knownOptions = Set.of();
+
     public FollowUpCommand(String command) {
         this.command = command;
     }
@@ -53,6 +57,7 @@ public final class FollowUpCommand {
                 .map(value -> " " + ShellWords.quote(value))
                 .collect(Collectors.joining());
         result.trailing = trailing;
+        result.knownOptions = leafCommand(parseResult).optionsMap().keySet();
         for (ParseResult level = parseResult; level != null; level = level.subcommand()) {
             for (OptionSpec option : level.matchedOptionsSet()) {
                 if (option.arity().max() == 0) {
@@ -154,6 +159,10 @@ public final class FollowUpCommand {
     public FollowUpCommand removeOption(String option) {
         arguments.removeIf(argument -> argument.option().equals(option));
         return this;
+    }
+
+    public boolean accepts(String option) {
+        return knownOptions.contains(option);
     }
 
     private boolean hasOption(String option) {

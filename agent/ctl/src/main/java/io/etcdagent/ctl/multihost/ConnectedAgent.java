@@ -22,12 +22,16 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Place;
+import io.etcdagent.protocol.RolloutReport;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
 import io.etcdagent.protocol.text.Color;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.UUID;
 
 /** An {@link Agent} that is reached through its socket or over SSH. */
 record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interruption interruption) implements Agent {
@@ -67,9 +71,20 @@ record ConnectedAgent(EtcdAgentCtl ctl, AgentHost host, NodeHealth node, Interru
         return OwnerConnection.open(host.client(), requestId)::close;
     }
 
+    @Override
+    public RolloutView startRollout(RolloutRequest request) throws CommandException {
+        return ask(target ->
+                target.client().startRollout(request, UUID.randomUUID().toString()));
+    }
+
+    @Override
+    public RolloutView report(RolloutReport report) throws CommandException {
+        return ask(target -> target.client().reportRollout(report));
+    }
+
     private <T> T ask(AgentHost.Request<T> query) throws CommandException {
         try {
-            return query.send(host);
+            return ctl.request(host, query);
         } catch (AgentException e) {
             throw ctl.toException(host, e);
         }

@@ -36,10 +36,7 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
         String line = Paragraph.keepTogether(ShellWords.join(command));
         terminal.printError(
                 Color.BOLD.apply(node.memberName() + " is stopped. Running on " + node.host() + ": " + line));
-        ProcessBuilder builder = terminal.attach(ChildProcesses.withCallerEnvironment(command));
-        // etcd and the agent would take a variable that begins with ETCD_ for a setting.
-        builder.environment().put("MEMBER_NAME", node.memberName());
-        builder.environment().put("MEMBER_HOST", node.host());
+        ProcessBuilder builder = terminal.attach(forMember(command, node));
         BackgroundJobs jobs = new BackgroundJobs(builder);
         // systemd may kill the command as soon as this process has exited (KillMode=mixed).
         interruption.setDelaysShutdown(true);
@@ -57,6 +54,15 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
             interruption.setListener(() -> {});
             interruption.setDelaysShutdown(false);
         }
+    }
+
+    /** Returns a builder for a command of the caller, with the variables that name the member. */
+    static ProcessBuilder forMember(List<String> command, NodeHealth node) {
+        ProcessBuilder builder = ChildProcesses.withCallerEnvironment(command);
+        // etcd and the agent would take a variable that begins with ETCD_ for a setting.
+        builder.environment().put("MEMBER_NAME", node.memberName());
+        builder.environment().put("MEMBER_HOST", node.host());
+        return builder;
     }
 
     /** Waits for the command's background jobs, which could otherwise stop etcd during another member's turn. */

@@ -11,6 +11,8 @@ import io.etcdagent.ctl.restart.Agent;
 import io.etcdagent.ctl.restart.ClusterRestart;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.protocol.FileSize;
+import io.etcdagent.protocol.GateId;
+import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
@@ -24,8 +26,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.concurrent.TimeUnit;
+import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -48,6 +52,7 @@ final class RemoteRestart implements ClusterRestart.Login {
     private final RestartTask task;
     private final List<ConnectedAgent> agents;
     private final Interruption interruption;
+    private final CommandFiles files;
 
     /** The input for each host, or null if the processes can inherit it. */
     private final @Nullable RepeatedInput input;
@@ -57,6 +62,7 @@ final class RemoteRestart implements ClusterRestart.Login {
         this.task = task;
         this.agents = agents;
         this.interruption = interruption;
+        this.files = new CommandFiles(task.command());
         this.input = agents.size() > 1 && !task.command().isEmpty()
                 ? ctl.terminal().pipedInput().map(RepeatedInput::startReading).orElse(null)
                 : null;
@@ -74,19 +80,30 @@ final class RemoteRestart implements ClusterRestart.Login {
         }
     }
 
+    /** Returns the command for the hosts that are left. An upgrade skips the members that are done by itself. */
     NextStep stepToContinue(List<Agent> remaining) throws CommandException {
-        // An upgrade skips the members that are done by itself.
-        List<AgentHost> hosts = (task.isUpgrade() ? agents : remaining)
-                .stream().map(ConnectedAgent::hostOf).toList();
-        if (input != null && !input.isEmpty()) {
-            // A pasted command would run without its input.
-            return NextStep.manual("Once all are healthy, repeat the command with its input and --host "
-                    + AgentHost.joinAddresses(hosts));
+        FollowUpCommand command = ctl.commandLine();
+        String option = "--host";
+        String value = AgentHost.joinAddresses(ctl.hosts());
+        if (!task.isUpgrade() && remaining.size() < ctl.hosts().size()) {
+            option = command.accepts(RestartScreen.MEMBERS) ? RestartScreen.MEMBERS : option;
+            value = option.equals(RestartScreen.MEMBERS)
+                    ? remaining.stream().map(RemoteRestart::selectorOf).collect(Collectors.joining(","))
+                    : AgentHost.joinAddresses(
+                            remaining.stream().map(ConnectedAgent::hostOf).toList());
+            command.removeOption(option).addOption(option, value);
         }
-        FollowUpCommand command = hosts.equals(ctl.hosts())
-                ? ctl.commandLine()
-                : ctl.commandLine().setHosts(AgentHost.joinAddresses(hosts));
-        return NextStep.forCaller("To continue", command.toString());
+        // A pasted command would run without its input.
+        return input != null && !input.isEmpty()
+                ? NextStep.manual("Once all are healthy, repeat the command with its input and " + option + " " + value)
+                : NextStep.forCaller("To continue", command.toString());
+    }
+
+    private static String selectorOf(Agent agent) {
+        String name = agent.node().memberName();
+        return NextStep.sanitizeName(name).equals(name)
+                ? name
+                : Objects.requireNonNullElse(agent.node().memberId(), name);
     }
 
     /** Refuses if the command on this host would get only a part of the input. */
@@ -109,20 +126,55 @@ final class RemoteRestart implements ClusterRestart.Login {
         }
     }
 
-    private void check(ConnectedAgent agent) throws CommandException, IOException, InterruptedException {
-        AgentHost host = agent.host();
+    /**
+     * Returns a failed gate for each file that the command names, and that one of the remaining hosts lacks. A host that is done may
+     * have files that the command has made, so only an upgrade compares with those.
+     */
+    Map<Agent, List<GateView>> findMissingFiles(List<Agent> remaining, List<ConnectedAgent> listed)
+            throws IOException, InterruptedException {
+        List<String> overrides = task.options().overrides();
+        if (files.isEmpty() || (overrides != null && overrides.contains(GateId.SAME_FILES.wireName()))) {
+            return Map.of();
+        }
+        if (!task.isUpgrade()) {
+            return files.findMissing(remaining, remaining);
+        }
+        for (ConnectedAgent agent : listed) {
+            if (!agents.contains(agent)) {
+                Process process = startDryRun(agent.host());
+                if (process.waitFor(CHECK_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
+                    files.addAnswer(agent, readOutput(process));
+                }
+                process.destroy();
+            }
+        }
+        return files.findMissing(remaining, listed);
+    }
+
+    private Process startDryRun(AgentHost host) throws IOException {
         Process process = ssh(host)
-                .ctlProcess(arguments(/* dryRun= */ true), /* withTerminal= */ false)
+                .ctlProcess(arguments(task, /* dryRun= */ true), /* withTerminal= */ false)
                 .start();
         process.getOutputStream().close();
+        return process;
+    }
+
+    private static String readOutput(Process process) throws IOException {
+        return new String(process.getInputStream().readNBytes(MAX_OUTPUT_BYTES), StandardCharsets.UTF_8);
+    }
+
+    private void check(ConnectedAgent agent) throws CommandException, IOException, InterruptedException {
+        AgentHost host = agent.host();
+        Process process = startDryRun(host);
         Notice refusal = Notice.of(task.name() + " refused because of " + host.name() + ". Nothing was stopped.");
         if (!process.waitFor(CHECK_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
             process.destroy();
             throw CommandException.refused(refusal.withDetail("The dry run there timed out."));
         }
+        String output = readOutput(process);
+        files.addAnswer(agent, output);
         // The bridge exits with 0 too, which would pass for a restart.
-        if (StdioBridge.hasGreeted(
-                new String(process.getInputStream().readNBytes(MAX_OUTPUT_BYTES), StandardCharsets.UTF_8))) {
+        if (StdioBridge.hasGreeted(output)) {
             throw CommandException.refused(refusal.withDetail("sshd forces the command 'etcd-agentctl "
                     + StdioBridge.COMMAND + "' for this login. Use one that may run others."));
         }
@@ -139,6 +191,14 @@ final class RemoteRestart implements ClusterRestart.Login {
         if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
             refusal = refusal.withDetail("Log in as root, or as a user who may run 'sudo etcd-agentctl restart'.");
         }
+        if (status == ExitCode.USAGE.code()
+                && !task.command().isEmpty()
+                && CommandFiles.isCallersFile(task.command().get(0))) {
+            refusal = refusal.withDetail("The command runs on each member's host.")
+                    .withNext(CommandFiles.stepToCopy(
+                            task.command().get(0),
+                            agents.stream().map(ConnectedAgent::host).toList()));
+        }
         throw CommandException.refused(refusal);
     }
 
@@ -146,14 +206,15 @@ final class RemoteRestart implements ClusterRestart.Login {
      * Runs the restart with this process's input and output. It has no timeout, because the caller's command has none.
      */
     @Override
-    public ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException {
+    public ExitCode restart(Agent agent, RestartTask recorded)
+            throws CommandException, IOException, InterruptedException {
         AgentHost host = ConnectedAgent.hostOf(agent);
         requireWholeInput(host);
 
         // With a terminal, the command can prompt, and Ctrl-C goes to that host instead of this process.
         boolean withTerminal = ctl.terminal().interactive() && ctl.terminal().tty();
         Process process = ctl.terminal()
-                .attach(ssh(host).ctlProcess(arguments(/* dryRun= */ false), withTerminal))
+                .attach(ssh(host).ctlProcess(arguments(recorded, /* dryRun= */ false), withTerminal))
                 .redirectInput(input == null ? Redirect.INHERIT : Redirect.PIPE)
                 .start();
         interruption.setListener(() -> ctl.terminal()
@@ -185,8 +246,8 @@ final class RemoteRestart implements ClusterRestart.Login {
         return host.ssh().orElseThrow();
     }
 
-    private List<String> arguments(boolean dryRun) {
-        OperationRequest restart = task.options();
+    private List<String> arguments(RestartTask recorded, boolean dryRun) {
+        OperationRequest restart = recorded.options();
         List<String> arguments = new ArrayList<>(List.of("restart"));
         if (task.reboot()) {
             arguments.addAll(List.of("--reboot", "--yes"));
@@ -200,6 +261,9 @@ final class RemoteRestart implements ClusterRestart.Login {
         }
         if (dryRun) {
             arguments.add("--dry-run");
+        }
+        if (dryRun && !files.isEmpty()) {
+            arguments.add(CommandFiles.OPTION);
         }
         if (restart.allowOutage()) {
             arguments.add("--allow-outage");

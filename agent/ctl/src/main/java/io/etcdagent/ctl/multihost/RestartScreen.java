@@ -10,9 +10,11 @@ import io.etcdagent.ctl.core.Interruption;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.restart.Agent;
+import io.etcdagent.ctl.restart.ClientRollout;
 import io.etcdagent.ctl.restart.ClusterRestart;
 import io.etcdagent.ctl.restart.ClusterUpgrade;
 import io.etcdagent.ctl.restart.Console;
+import io.etcdagent.ctl.restart.Hooks;
 import io.etcdagent.ctl.restart.MemberRestart;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.Text;
@@ -21,6 +23,7 @@ import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -29,9 +32,11 @@ import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.text.Color;
+import java.io.File;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -39,10 +44,18 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
+import org.jspecify.annotations.Nullable;
 
 /** Checks and confirms a restart with a command or a reboot, and connects its procedure to the terminal and the hosts. */
 public final class RestartScreen implements Console {
+
+    /** The option that selects some of the listed hosts by their members. */
+    public static final String MEMBERS = "--members";
 
     private final EtcdAgentCtl ctl;
     private final RestartTask task;
@@ -68,6 +81,9 @@ public final class RestartScreen implements Console {
         List<ConnectedAgent> agents = connect(Survey.ofOneCluster(ctl));
         RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
         remote.checkHosts();
+        if (lacksFiles(remote, List.copyOf(agents), agents)) {
+            return ExitCode.REFUSED;
+        }
         if (task.options().dryRun()) {
             return new OperationRunner(ctl).run(task.dryRun());
         }
@@ -87,9 +103,9 @@ public final class RestartScreen implements Console {
                     .run();
         }
         try {
-            return restart.run();
+            return restart.runOnSingleHost();
         } finally {
-            collectResults(agents);
+            collectResults(task, agents);
         }
     }
 
@@ -97,60 +113,97 @@ public final class RestartScreen implements Console {
      * Runs the task on each of the SSH hosts in {@code --host}, once all have passed the checks.
      *
      * @param confirmed whether no prompt is needed
+     * @param members the names or IDs of the members that get a turn, or null for all that are listed
      */
-    public ExitCode runOnList(boolean confirmed)
+    public ExitCode runOnList(boolean confirmed, @Nullable List<String> members, Hooks hooks)
             throws AgentException, CommandException, IOException, InterruptedException {
         requireSshHosts();
         boolean asks = needsPrompt(confirmed);
         Survey survey = Survey.ofOneCluster(ctl);
         requireAllOutdated(survey);
-        List<ConnectedAgent> agents = connect(survey);
+        List<ConnectedAgent> listed = connect(survey);
+        List<ConnectedAgent> agents = members == null ? listed : select(listed, members);
         RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
         showProgress("Checking " + Place.joinWords(names(agents)) + ".");
         remote.checkHosts();
         ClusterRestart restart = new ClusterRestart(task, agents, remote, this);
-        Optional<List<OperationView>> checks = restart.check();
-        if (checks.isEmpty()) {
+        ClientRollout rollout = new ClientRollout(restart, listed, hooks, this);
+        Optional<List<OperationView>> checks = rollout.check();
+        if (checks.isEmpty() || lacksFiles(remote, restart.remaining(), listed)) {
             return ExitCode.REFUSED;
         }
         survey.findUnlisted()
                 .forEach(member -> showProgress(
                         NextStep.sanitizeName(member.name()) + " is left out, because --host does not list it."));
+        listed.stream()
+                .filter(agent -> !agents.contains(agent))
+                .forEach(agent -> showProgress(
+                        agent.node().memberName() + " is left out, because " + MEMBERS + " does not name it."));
         ClusterUpgrade.findPrecautions(checks.get()).ifPresent(this::showProgress);
         List<Agent> order = restart.order();
+        if (task.reboot()
+                && order.stream().anyMatch(remote::isOwnHost)
+                && (order.size() > 1 || hooks.after() != null)) {
+            showProgress("This host goes last, because its reboot ends this command."
+                    + (hooks.after() == null ? "" : " --after cannot run for it."));
+        }
         if (task.options().dryRun()) {
             return showPlan(order, checks.get());
         }
         if (asks && !order.isEmpty() && !confirm(order)) {
             return ctl.reportNotConfirmed();
         }
-        if (task.reboot() && order.size() > 1 && order.stream().anyMatch(remote::isOwnHost)) {
-            showProgress("This host goes last, because its reboot ends this command.");
-        }
-        ExitCode result = run(restart);
-        summarize(restart, remote, result);
-        collectResults(agents);
+        ExitCode result = run(rollout);
+        summarize(restart, rollout, remote, result);
+        collectResults(restart.task(), agents);
         return result;
     }
 
+    /** Returns the listed hosts of these members. */
+    private static List<ConnectedAgent> select(List<ConnectedAgent> listed, List<String> members)
+            throws CommandException {
+        Set<ConnectedAgent> selected = new HashSet<>();
+        for (String member : members) {
+            List<ConnectedAgent> matches = listed.stream()
+                    .filter(agent -> member.equals(agent.node().memberName())
+                            || member.equals(agent.node().memberId()))
+                    .toList();
+            if (matches.size() != 1) {
+                throw CommandException.usage((matches.isEmpty() ? "No host in --host has" : "Several hosts have")
+                        + " the member '" + member + "'. They have " + Place.joinWords(names(listed)) + ".");
+            }
+            selected.addAll(matches);
+        }
+        return listed.stream().filter(selected::contains).toList();
+    }
+
+    private boolean lacksFiles(RemoteRestart remote, List<Agent> remaining, List<ConnectedAgent> listed)
+            throws IOException, InterruptedException {
+        Map<Agent, List<GateView>> missing = remote.findMissingFiles(remaining, listed);
+        if (!missing.isEmpty()) {
+            showRefusal(missing);
+        }
+        return !missing.isEmpty();
+    }
+
     /** Shows any failure at once, so that it comes before the summary and its step. */
-    private ExitCode run(ClusterRestart restart) throws IOException, InterruptedException {
+    private ExitCode run(ClientRollout rollout) throws IOException, InterruptedException {
         try {
-            return task.isUpgrade() ? new ClusterUpgrade(task, restart, this).run() : restart.run();
+            return rollout.run();
         } catch (CommandException e) {
             return ctl.report(e.failure());
         }
     }
 
-    /** Refuses an upgrade that would leave the cluster with several versions. */
+    /** Refuses an upgrade whose list lacks a member by mistake, which would leave the cluster with several versions. */
     private void requireAllOutdated(Survey survey) throws CommandException {
         List<String> unlisted = ClusterUpgrade.findOutdated(task, survey.findUnlisted()).stream()
                 .map(MemberHealth::name)
                 .toList();
         if (!unlisted.isEmpty()) {
             throw CommandException.refused(Notice.of("Upgrade refused. Nothing was stopped.")
-                    .withNext(NextStep.manual(
-                            "Add " + Place.joinNames(unlisted) + " to --host, because an upgrade is for all members")));
+                    .withNext(NextStep.manual("Add " + Place.joinNames(unlisted)
+                            + " to --host. To upgrade only some, name them with " + MEMBERS)));
         }
     }
 
@@ -188,7 +241,8 @@ public final class RestartScreen implements Console {
     }
 
     private String describeNeedForLogin() {
-        return (task.command().isEmpty() ? "A reboot" : "A command") + " needs a login over SSH. Nothing was stopped.";
+        return (task.command().isEmpty() && task.reboot() ? "A reboot" : "A command")
+                + " needs a login over SSH. Nothing was stopped.";
     }
 
     private void requireLocalPrivileges() throws CommandException {
@@ -276,12 +330,17 @@ public final class RestartScreen implements Console {
         }
     }
 
-    private void summarize(ClusterRestart restart, RemoteRestart remote, ExitCode result) throws CommandException {
+    private void summarize(ClusterRestart restart, ClientRollout rollout, RemoteRestart remote, ExitCode result)
+            throws CommandException {
         List<Agent> done = restart.done();
-        String count = done.size() + " of " + ctl.hosts().size() + " hosts are done";
+        String count = done.size() + " of " + restart.agents().size() + " hosts are done";
         Notice notice = Notice.of(count + (done.isEmpty() ? "." : ": " + String.join(", ", names(done)) + "."));
         for (String name : names(restart.impaired())) {
             notice = notice.withDetail(name + " has had its turn too, and needs no second one.");
+        }
+        if (!rollout.afterPending().isEmpty()) {
+            notice = notice.withDetail(
+                    "--after has not run for " + Place.joinWords(names(rollout.afterPending())) + ".");
         }
         // Only a repeated upgrade verifies the cluster version.
         if (!restart.remaining().isEmpty() || (task.isUpgrade() && result != ExitCode.OK)) {
@@ -293,13 +352,13 @@ public final class RestartScreen implements Console {
     }
 
     /** Asks for the last operation of the task on each host, because the process there has printed only text. */
-    private void collectResults(List<ConnectedAgent> agents) {
+    private void collectResults(RestartTask recorded, List<ConnectedAgent> agents) {
         if (!ctl.isJson()) {
             return;
         }
         for (ConnectedAgent agent : agents) {
             try {
-                task.findLastOperation(agent).ifPresent(operation -> setResult(agent.host(), operation));
+                recorded.findLastOperation(agent).ifPresent(operation -> setResult(agent.host(), operation));
             } catch (CommandException ignored) {
                 // The exit status says whether the host is done.
             }
@@ -333,6 +392,32 @@ public final class RestartScreen implements Console {
     @Override
     public void sleep(Duration duration) throws InterruptedException {
         interruption.sleep(duration);
+    }
+
+    @Override
+    public Runnable repeat(Duration interval, Runnable action) {
+        ScheduledExecutorService executor = Executors.newSingleThreadScheduledExecutor(work -> {
+            Thread thread = new Thread(work, "heartbeat");
+            thread.setDaemon(true);
+            return thread;
+        });
+        Future<?> repetition = executor.scheduleWithFixedDelay(
+                action, interval.toMillis(), interval.toMillis(), TimeUnit.MILLISECONDS);
+        return () -> {
+            repetition.cancel(/* mayInterruptIfRunning= */ false);
+            executor.shutdown();
+        };
+    }
+
+    /** Like the caller's command, a hook has no timeout, and is not killed halfway. */
+    @Override
+    public int runHook(String line, NodeHealth node) throws IOException, InterruptedException {
+        ProcessBuilder builder = ctl.terminal().attach(LocalMachine.forMember(List.of("/bin/sh", "-c", line), node));
+        if (ctl.terminal().pipedInput().isPresent()) {
+            // That input is for the command on the hosts.
+            builder.redirectInput(new File("/dev/null"));
+        }
+        return builder.start().waitFor();
     }
 
     @Override

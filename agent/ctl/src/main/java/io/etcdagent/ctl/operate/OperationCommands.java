@@ -7,11 +7,13 @@ import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.OperationRunner;
 import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
+import io.etcdagent.ctl.multihost.CommandFiles;
 import io.etcdagent.ctl.multihost.PreviewScreen;
 import io.etcdagent.ctl.multihost.RebuildScreen;
 import io.etcdagent.ctl.multihost.RestartScreen;
 import io.etcdagent.ctl.multihost.RestoreFile;
 import io.etcdagent.ctl.multihost.Survey;
+import io.etcdagent.ctl.restart.Hooks;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.restore.ClusterRebuild;
 import io.etcdagent.protocol.Action.Call;
@@ -122,6 +124,10 @@ public final class OperationCommands {
         @Option(names = "--target-version", hidden = true)
         private @Nullable String targetVersion;
 
+        /** Set by that client to compare the hosts. */
+        @Option(names = CommandFiles.OPTION, hidden = true)
+        private boolean listsFiles;
+
         @Mixin
         private final RequestOptions.RestartOptions options = new RequestOptions.RestartOptions();
 
@@ -138,11 +144,14 @@ public final class OperationCommands {
                     .withIfRequired(options.isIfRequired())
                     .withSettleSeconds(settle.seconds());
             List<String> words = command.words(ctl);
+            if (listsFiles) {
+                ctl.terminal().printData(List.of(CommandFiles.describe(words)));
+            }
             boolean hasList = ctl.hosts().size() > 1;
             if (words.isEmpty() && !options.isReboot()) {
                 return hasList
                         ? RolloutCommands.startOnListedMembers(ctl, RolloutKind.RESTART, request, yes.isSet())
-                        : new OperationRunner(ctl).run(request);
+                        : new OperationRunner(ctl).run(request.withRequestId(requestId));
             }
             ctl.agentOptions.requireExplicitHosts();
             RestartScreen screen = new RestartScreen(
@@ -151,7 +160,9 @@ public final class OperationCommands {
                             request.withRequestId(requestId).withTargetVersion(targetVersion),
                             words,
                             options.isReboot()));
-            return hasList ? screen.runOnList(yes.isSet()) : screen.runOnMember(yes.isSet());
+            return hasList
+                    ? screen.runOnList(yes.isSet(), /* members= */ null, Hooks.NONE)
+                    : screen.runOnMember(yes.isSet());
         }
     }
 

@@ -11,6 +11,7 @@ import io.etcdagent.ctl.core.RequestOptions;
 import io.etcdagent.ctl.core.Subcommand;
 import io.etcdagent.ctl.multihost.RestartScreen;
 import io.etcdagent.ctl.multihost.Survey;
+import io.etcdagent.ctl.restart.Hooks;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.ctl.terminal.LiveScreen;
 import io.etcdagent.ctl.terminal.Terminal;
@@ -44,7 +45,7 @@ import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-/** The commands that go through the members one at a time. The agents do that as a rollout, unless a command or a reboot needs a login. */
+/** The commands that go through the members one at a time. The agents run such a rollout, unless a command or a reboot needs a login. */
 public final class RolloutCommands {
 
     private RolloutCommands() {}
@@ -54,8 +55,9 @@ public final class RolloutCommands {
             description = {
                 "Restart all members, or reboot their hosts, one at a time",
                 "The leader is restarted last. The agents run the restart as a rollout, which a failure pauses. Ctrl-C does not stop it; use 'rollout pause' or 'rollout abort'.",
-                "With -- COMMAND or --reboot, goes through the ssh:// hosts in --host instead, and does on each what 'restart' does. Every host is checked first, and the first failure ends the run.",
-                "Gates that can be overridden: preflight."
+                "With -- COMMAND, --reboot, --before or --after, this command runs the rollout itself: it goes through the ssh:// hosts in --host, and does on each what 'restart' does."
+                        + " Every host is checked first, and the first failure ends the run. If it is interrupted, 'health' names the members that are left.",
+                "Gates that can be overridden: preflight, and same-files with a command."
             },
             footer = {
                 "  etcd-agentctl rolling-restart --dry-run",
@@ -67,12 +69,6 @@ public final class RolloutCommands {
     public static final class RollingRestartCommand implements Subcommand {
         @Mixin
         private final RequestOptions.RestartOptions restart = new RequestOptions.RestartOptions();
-
-        @Option(
-                names = "--members",
-                paramLabel = "MEMBER[,MEMBER...]",
-                description = "Names or IDs of the members to restart (default: all voting members)")
-        private @Nullable String members;
 
         @Option(names = "--detach", description = "Return as soon as the rollout has started")
         private boolean detach;
@@ -88,36 +84,19 @@ public final class RolloutCommands {
                 throws AgentException, CommandException, IOException, InterruptedException {
             OperationRequest request = options.toRequest().withIfRequired(restart.isIfRequired());
             List<String> words = command.words(ctl);
-            if (!words.isEmpty() || restart.isReboot()) {
-                if (members != null) {
-                    throw usage("With a command or --reboot, select the members with --host.");
-                }
+            if (!words.isEmpty() || restart.isReboot() || !options.hooks().equals(Hooks.NONE)) {
                 if (detach) {
-                    throw usage("--detach cannot be used with a command or --reboot.");
+                    throw usage("--detach cannot be used with a command, --reboot, --before or --after.");
                 }
                 return new RestartScreen(ctl, RestartTask.of(request, words, restart.isReboot()))
-                        .runOnList(options.isConfirmed());
+                        .runOnList(options.isConfirmed(), options.parseMembers(), options.hooks());
             }
             if (request.dryRun() && detach) {
                 throw usage("--detach and --dry-run cannot be used together.");
             }
-            RolloutRequest rollout = toRollout(RolloutKind.RESTART, request).withMembers(parseMembers());
+            RolloutRequest rollout = toRollout(RolloutKind.RESTART, request).withMembers(options.parseMembers());
             ctl.selectResponding();
             return start(ctl, rollout, options.isConfirmed(), detach);
-        }
-
-        /** Returns the selected members, or null for all members. */
-        private @Nullable List<String> parseMembers() throws CommandException {
-            if (members == null) {
-                return null;
-            }
-            // Split manually, because picocli would parse a lone comma as an empty list, which selects all members.
-            List<String> names =
-                    Stream.of(members.split(",", -1)).map(String::strip).toList();
-            if (names.contains("")) {
-                throw usage("--members contains an empty name. Example: --members etcd-1,etcd-2");
-            }
-            return names;
         }
     }
 
@@ -128,12 +107,13 @@ public final class RolloutCommands {
                 "Checks every ssh:// host in --host for settings and data that VERSION would reject, and creates a backup."
                         + " Then, on each host, stops the member, runs COMMAND, starts the member, and verifies its version.",
                 "Members that already run VERSION are skipped, so repeat the command to continue after a failure. Until the last"
-                        + " member is upgraded, an upgrade to the previous version reverts it.",
-                "Gates that can be overridden: preflight."
+                        + " member is upgraded, an upgrade to the previous version reverts it. With --members, one can go first and the others days later.",
+                "Gates that can be overridden: preflight, same-files."
             },
             footer = {
                 "  etcd-agentctl --host ssh://e1,ssh://e2,ssh://e3 upgrade 3.6.17 -- ./install",
-                "  etcd-agentctl --host HOSTS upgrade 3.6.17 --dry-run -- install-etcd 3.6.17"
+                "  etcd-agentctl --host HOSTS upgrade 3.6.17 --dry-run -- install-etcd 3.6.17",
+                "  etcd-agentctl --host HOSTS upgrade 3.6.17 --members etcd-1 -- ./install"
             })
     public static final class UpgradeCommand implements Subcommand {
         @Parameters(index = "0", paramLabel = "VERSION", description = "The etcd release to run, such as 3.6.17")
@@ -161,7 +141,7 @@ public final class RolloutCommands {
             }
             OperationRequest request = options.toRequest().withTargetVersion(version.replaceFirst("^v", ""));
             return new RestartScreen(ctl, RestartTask.of(request, command, /* reboot= */ false))
-                    .runOnList(options.isConfirmed());
+                    .runOnList(options.isConfirmed(), options.parseMembers(), options.hooks());
         }
     }
 
@@ -179,6 +159,44 @@ public final class RolloutCommands {
 
         @Mixin
         private final RequestOptions.OverrideOption overrides = new RequestOptions.OverrideOption();
+
+        @Option(
+                names = RestartScreen.MEMBERS,
+                paramLabel = "MEMBER[,MEMBER...]",
+                description = "Names or IDs of the members that get a turn (default: all)")
+        private @Nullable String members;
+
+        @Option(
+                names = "--before",
+                paramLabel = "LINE",
+                description =
+                        "Shell line to run on this machine before each member is stopped, with MEMBER_NAME and MEMBER_HOST")
+        private @Nullable String before;
+
+        @Option(
+                names = "--after",
+                paramLabel = "LINE",
+                description = "The same, once that member is verified, or if its stop was refused after --before")
+        private @Nullable String after;
+
+        /** Returns the selected members, or null for all members. */
+        @Nullable
+        List<String> parseMembers() throws CommandException {
+            if (members == null) {
+                return null;
+            }
+            // Split manually, because picocli would parse a lone comma as an empty list, which selects all members.
+            List<String> names =
+                    Stream.of(members.split(",", -1)).map(String::strip).toList();
+            if (names.contains("")) {
+                throw usage("--members contains an empty name. Example: --members etcd-1,etcd-2");
+            }
+            return names;
+        }
+
+        Hooks hooks() {
+            return new Hooks(before, after);
+        }
 
         /** Returns the restart of each member. */
         OperationRequest toRequest() throws CommandException {
@@ -199,7 +217,7 @@ public final class RolloutCommands {
             synopsisSubcommandLabel = "[status|watch|pause|resume|abort]",
             description = {
                 "Watch or control a cluster-wide operation",
-                "A rollout is a plain rolling restart, or a defragmentation of several members. These commands work on any node."
+                "A rollout is a restart, a reboot, an upgrade or a defragmentation of several members. These commands work on any node."
             },
             footer = {"  etcd-agentctl rollout", "  etcd-agentctl rollout pause --reason 'disk alert on etcd-2'"})
     public static class RolloutCommand implements ClusterCommand {
@@ -289,7 +307,10 @@ public final class RolloutCommands {
 
     @Command(
             name = "abort",
-            description = "Abort the rollout after the current member has finished",
+            description = {
+                "Abort the rollout after the current member has finished",
+                "If none is running or paused, ends the warning about the members that an interrupted one has left."
+            },
             footer = "  etcd-agentctl rollout abort --reason 'wrong certificates'")
     static final class RolloutAbortCommand extends RolloutChangeCommand {
 

@@ -26,6 +26,7 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.UnfinishedRun;
 import io.etcdagent.protocol.text.Color;
 import java.math.BigDecimal;
 import java.time.Instant;
@@ -207,9 +208,9 @@ public final class RolloutFormatter {
     private static String formatProgress(RolloutView rollout) {
         int failed = rollout.membersInState(RolloutMemberState.FAILED).size();
         int skipped = rollout.membersInState(RolloutMemberState.SKIPPED).size();
-        boolean ended = rollout.state() == RolloutState.FAILED || rollout.state() == RolloutState.ABORTED;
-        int remaining =
-                ended ? rollout.membersInState(RolloutMemberState.PENDING).size() : 0;
+        int remaining = rollout.isActive()
+                ? 0
+                : rollout.membersInState(RolloutMemberState.PENDING).size();
         return formatSucceeded(rollout)
                 + (failed == 0 ? "" : ", " + failed + " failed")
                 + (skipped == 0 ? "" : ", " + skipped + " skipped")
@@ -227,7 +228,9 @@ public final class RolloutFormatter {
     private static boolean hasFailureDetails(RolloutView rollout) {
         RolloutPause pause = rollout.pause();
         boolean pausedAutomatically = pause != null && pause.pausedBy() == null;
-        return rollout.notice() != null && (pausedAutomatically || rollout.state() == RolloutState.FAILED);
+        return rollout.notice() != null
+                && !rollout.kind().needsClient()
+                && (pausedAutomatically || rollout.state() == RolloutState.FAILED);
     }
 
     private static String formatRequest(RolloutView rollout) {
@@ -321,6 +324,13 @@ public final class RolloutFormatter {
                 lines.addAll(gates);
             }
         }
+        for (UnfinishedRun run : UnfinishedRun.findAll(rollout)) {
+            if (run.needsOperator()) {
+                lines.add(Color.YELLOW.apply(run.id().equals(rollout.id()) ? run.describeMembers() : run.describe()));
+                // An abort would be that of the active rollout.
+                steps.addAll(rollout.isActive() ? List.of() : run.steps());
+            }
+        }
         steps.addAll(findCauseSteps(rollout));
         steps.addAll(nextSteps(rollout, remote));
         lines.addAll(NoticeLayout.formatNextSteps(remote.apply(steps)));
@@ -337,6 +347,10 @@ public final class RolloutFormatter {
             boolean refused = member.phase() == null || member.phase() == Phase.CHECK;
             if (refused && member.endedAt() != null && !member.gates().stream().allMatch(GateView::passed)) {
                 steps.add(NextStep.forUnit(Place.named(member.name()), "To see what to do", new Operate(dryRun)));
+            } else if (member.state() == RolloutMemberState.FAILED
+                    && rollout.kind().needsClient()) {
+                steps.add(NextStep.here("To see what went wrong", Show.LAST_FAILURE)
+                        .on(member.name()));
             } else if (member.state() == RolloutMemberState.FAILED) {
                 steps.add(NextStep.findCause().withPurpose("To see what to do").on(member.name()));
             } else if (steps.isEmpty()
@@ -391,7 +405,7 @@ public final class RolloutFormatter {
                                         .addFlag("--dry-run")
                                         .toString()));
             }
-            case SUCCEEDED, PLANNED -> List.of();
+            case SUCCEEDED, PLANNED, INTERRUPTED -> List.of();
         };
     }
 
@@ -446,7 +460,7 @@ public final class RolloutFormatter {
     private static Color color(RolloutState state) {
         return switch (state) {
             case PLANNED, RUNNING -> Color.PLAIN;
-            case PAUSED, FAILED, ABORTED -> Color.RED;
+            case PAUSED, FAILED, ABORTED, INTERRUPTED -> Color.RED;
             case SUCCEEDED -> Color.GREEN;
         };
     }

@@ -1,12 +1,16 @@
 package io.etcdagent.ctl.restart;
 
 import io.etcdagent.ctl.core.CommandException;
+import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RolloutReport;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutView;
 import java.util.List;
 import java.util.Optional;
 
@@ -33,6 +37,12 @@ public interface Agent {
 
     /** Shows the agent that this process lives, even after an agent restart, until the returned action is run. */
     Runnable connectAsOwner(String requestId);
+
+    /** Records a rollout that this process is going to run, or checks that it could. */
+    RolloutView startRollout(RolloutRequest request) throws CommandException;
+
+    /** Reports on that rollout. Fails with {@link ExitCode#REFUSED} if another has taken its place. Thread-safe. */
+    RolloutView report(RolloutReport report) throws CommandException;
 
     /** Creates and verifies a backup on this host before the upgrade to that version, and returns its name. */
     String backUp(String version) throws CommandException, InterruptedException;

@@ -27,8 +27,8 @@ import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Has each host of a list run a {@link MemberRestart}, and ends at the first failure. It only chooses the order and waits:
- * each host finishes by itself, and the disruption record keeps the next one from stopping too early.
+ * Has each host of a list run a {@link MemberRestart}. It only chooses the order and waits: each host finishes by itself,
+ * and the disruption record keeps the next one from stopping too early. {@link ClientRollout} goes through the list.
  */
 public final class ClusterRestart {
 
@@ -41,13 +41,13 @@ public final class ClusterRestart {
     public interface Login {
 
         /** Runs the task on the agent's host. Returns {@link ExitCode#UNREACHABLE} if its result has not arrived. */
-        ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException;
+        ExitCode restart(Agent agent, RestartTask task) throws CommandException, IOException, InterruptedException;
 
         /** Returns whether this process runs on the agent's host, and so ends with its reboot. */
         boolean isOwnHost(Agent agent);
     }
 
-    private final RestartTask task;
+    private RestartTask task;
     private final List<Agent> agents;
     private final Login login;
     private final Console console;
@@ -62,6 +62,21 @@ public final class ClusterRestart {
         this.console = console;
         this.turn = new Turn(console);
         this.remaining = new ArrayList<>(agents);
+    }
+
+    /** Returns the task, with the ID that its operations have. */
+    public RestartTask task() {
+        return task;
+    }
+
+    /** Makes the operations on the hosts the parts of this rollout. */
+    void recordAs(String rolloutId) {
+        task = task.withRequestId(rolloutId);
+    }
+
+    /** Returns the hosts that the task is for. */
+    public List<Agent> agents() {
+        return agents;
     }
 
     /** Returns the hosts on which the task has succeeded. */
@@ -157,20 +172,37 @@ public final class ClusterRestart {
                 .toList();
     }
 
-    /** Goes through the remaining hosts. */
-    public ExitCode run() throws CommandException, IOException, InterruptedException {
-        ExitCode result = ExitCode.OK;
-        while (result == ExitCode.OK && !remaining.isEmpty()) {
-            result = runNext();
-        }
-        return result;
+    /** Runs the task on the only host, which needs no rollout. */
+    public ExitCode runOnSingleHost() throws CommandException, IOException, InterruptedException {
+        Agent agent = agents.get(0);
+        Optional<ExitCode> early = awaitGates(agent);
+        return early.isPresent() ? early.get() : takeTurn(agent);
     }
 
-    /** Runs the task on the next of the remaining hosts. */
-    ExitCode runNext() throws CommandException, IOException, InterruptedException {
-        // The leader may have changed.
-        Agent agent = order().get(0);
-        ExitCode result = restart(agent);
+    /** Waits until the member could be stopped. Returns a result instead if it cannot be, or need not be. */
+    Optional<ExitCode> awaitGates(Agent agent) throws CommandException, InterruptedException {
+        OperationView check = turn.take(agent, List.of(task.dryRun())).orElse(null);
+        if (check == null || console.isInterrupted()) {
+            console.showProgress(agent.node().memberName() + " was not stopped.");
+            return Optional.of(ExitCode.FAILED);
+        }
+        if (check.state() != OperationState.SUCCEEDED || check.skipped()) {
+            agent.showResult(check);
+            return Optional.of(noteResult(agent, ExitCode.of(check.state())));
+        }
+        if (ClusterUpgrade.findPrecautions(List.of(check)).isPresent()
+                && ClusterUpgrade.findOutdated(task, agent.health().members()).size() == 1) {
+            console.showProgress(agent.node().memberName() + " is the last member, and so the point of no return.");
+        }
+        return Optional.empty();
+    }
+
+    /** Runs the task on a host, and waits until its member is verified. */
+    ExitCode takeTurn(Agent agent) throws CommandException, IOException, InterruptedException {
+        return noteResult(agent, restart(agent));
+    }
+
+    private ExitCode noteResult(Agent agent, ExitCode result) {
         if (result == ExitCode.OK) {
             remaining.remove(agent);
             done.add(agent);
@@ -179,31 +211,17 @@ public final class ClusterRestart {
         return result;
     }
 
-    /** Repeats the dry run of a host that is done, and puts the host back unless it needs nothing. Empty after a signal. */
+    /** Repeats the dry run of a host that should need nothing, and puts it back if it is done but does. Empty after a signal. */
     Optional<OperationView> recheck(Agent agent) throws CommandException, InterruptedException {
         Optional<OperationView> result = turn.take(agent, List.of(task.dryRun()));
-        if (result.isPresent() && !result.get().skipped()) {
-            done.remove(agent);
+        if (result.isPresent() && !result.get().skipped() && done.remove(agent)) {
             remaining.add(agent);
         }
         return result;
     }
 
     private ExitCode restart(Agent agent) throws CommandException, IOException, InterruptedException {
-        OperationView check = turn.take(agent, List.of(task.dryRun())).orElse(null);
-        if (check == null || console.isInterrupted()) {
-            console.showProgress(agent.node().memberName() + " was not stopped.");
-            return ExitCode.FAILED;
-        }
-        if (check.state() != OperationState.SUCCEEDED || check.skipped()) {
-            agent.showResult(check);
-            return ExitCode.of(check.state());
-        }
-        if (remaining.size() == 1
-                && ClusterUpgrade.findPrecautions(List.of(check)).isPresent()) {
-            console.showProgress(agent.node().memberName() + " is the last member, and so the point of no return.");
-        }
-        ExitCode reported = login.restart(agent);
+        ExitCode reported = login.restart(agent, task);
         // A reboot often ends the connection before the result has arrived.
         if (task.reboot() && (reported == ExitCode.OK || reported == ExitCode.UNREACHABLE)) {
             return awaitBoot(agent, reported);

@@ -10,16 +10,26 @@ import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Place;
 import java.io.IOException;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /**
  * What an upgrade adds to a {@link ClusterRestart}: a backup before it, and a verification of the finished hosts after each step.
- * The checks of each host are gates of its stop. Nothing is stored, because the members' versions show how far an upgrade
- * has come.
+ * The checks of each host are gates of its stop. The members' versions show how far an upgrade has come.
+ *
+ * @param listed all hosts in {@code --host}, of which the restart may have only some
  */
-public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console console) {
+public record ClusterUpgrade(ClusterRestart restart, List<Agent> listed, Console console) {
     private static final String INCOMPLETE = "The upgrade is not complete.";
+
+    /** Gives the next of the remaining hosts its turn. */
+    @FunctionalInterface
+    interface NextHost {
+        ExitCode run() throws CommandException, IOException, InterruptedException;
+    }
 
     /** Returns what the operator must know before confirming, such as the point of no return. */
     public static Optional<String> findPrecautions(List<OperationView> dryRuns) {
@@ -43,19 +53,30 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
     }
 
     /** Runs the upgrade. All hosts must have passed {@link ClusterRestart#check}. */
-    public ExitCode run() throws CommandException, IOException, InterruptedException {
+    ExitCode run(NextHost next) throws CommandException, IOException, InterruptedException {
+        RestartTask task = restart.task();
+        List<String> outdatedAtFirst = findOutdated(task, listed.get(0).health().members()).stream()
+                .map(MemberHealth::id)
+                .toList();
+        // Of the hosts that --members leaves out, some have gone first, and the others stay behind on purpose.
+        Map<Boolean, List<Agent>> leftOut = listed.stream()
+                .filter(agent -> !restart.agents().contains(agent))
+                .collect(Collectors.partitioningBy(
+                        agent -> outdatedAtFirst.contains(agent.node().memberId())));
+        List<Agent> ahead = leftOut.getOrDefault(false, List.of());
+        List<Agent> behind = leftOut.getOrDefault(true, List.of());
         if (!restart.remaining().isEmpty()) {
             Agent first = restart.order().get(0);
             console.showProgress("Backup on " + first.node().memberName() + ": "
                     + first.backUp(Objects.requireNonNull(task.options().targetVersion())));
         }
-        Optional<List<String>> state = recheckDoneHosts();
+        Optional<List<String>> state = recheckDoneHosts(ahead);
         while (state.isPresent() && !restart.remaining().isEmpty()) {
-            ExitCode result = restart.runNext();
+            ExitCode result = next.run();
             if (result != ExitCode.OK) {
                 return result;
             }
-            state = recheckDoneHosts();
+            state = recheckDoneHosts(ahead);
         }
         if (state.isEmpty()) {
             return ExitCode.FAILED;
@@ -63,6 +84,8 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
         // A member may have joined meanwhile.
         Agent agent = restart.done().get(0);
         List<String> outdated = findOutdated(task, agent.health().members()).stream()
+                .filter(member -> behind.stream()
+                        .noneMatch(host -> member.id().equals(host.node().memberId())))
                 .map(MemberHealth::name)
                 .toList();
         if (!outdated.isEmpty()) {
@@ -70,6 +93,13 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
             return ExitCode.FAILED;
         }
         state.get().forEach(console::showProgress);
+        if (!behind.isEmpty()) {
+            console.showProgress("To upgrade "
+                    + Place.joinNames(behind.stream()
+                            .map(host -> host.node().memberName())
+                            .toList())
+                    + " later, repeat the command without --members.");
+        }
         return ExitCode.OK;
     }
 
@@ -77,11 +107,13 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
      * Verifies that the hosts that are done still have the version. Configuration management may have put the old one back,
      * which would not start once the last member has been upgraded.
      *
+     * @param ahead the other hosts that have the version
      * @return what the agents say about the cluster version, or empty if the upgrade must not go on
      */
-    private Optional<List<String>> recheckDoneHosts() throws CommandException, InterruptedException {
+    private Optional<List<String>> recheckDoneHosts(List<Agent> ahead) throws CommandException, InterruptedException {
         List<String> state = List.of();
-        for (Agent agent : restart.done()) {
+        for (Agent agent :
+                Stream.concat(ahead.stream(), restart.done().stream()).toList()) {
             OperationView result = restart.recheck(agent).orElse(null);
             if (result == null) {
                 return Optional.empty();
@@ -104,7 +136,7 @@ public record ClusterUpgrade(RestartTask task, ClusterRestart restart, Console c
 
     private Notice describeLack(List<String> members) {
         return Notice.of(INCOMPLETE)
-                .withDetail("etcd " + task.options().targetVersion() + " is not running on " + Place.joinNames(members)
-                        + ", or was replaced there.");
+                .withDetail("etcd " + restart.task().options().targetVersion() + " is not running on "
+                        + Place.joinNames(members) + ", or was replaced there.");
     }
 }

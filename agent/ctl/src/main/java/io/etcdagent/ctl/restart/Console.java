@@ -1,11 +1,13 @@
 package io.etcdagent.ctl.restart;
 
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport.NodeHealth;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 
-/** The caller's terminal, signals and clock. */
+/** The caller's terminal, shell, signals and clock. */
 public interface Console {
 
     void showProgress(String message);
@@ -18,6 +20,12 @@ public interface Console {
 
     /** Sleeps, but not beyond a signal. */
     void sleep(Duration duration) throws InterruptedException;
+
+    /** Runs the action in the background at this interval, until the returned action is run. */
+    Runnable repeat(Duration interval, Runnable action);
+
+    /** Runs one of the caller's {@link Hooks} for a member to its end, and returns its exit status. */
+    int runHook(String line, NodeHealth node) throws IOException, InterruptedException;
 
     /** Returns the monotonic time since an arbitrary origin. */
     Duration elapsed();

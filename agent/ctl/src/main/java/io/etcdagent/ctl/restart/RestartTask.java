@@ -4,6 +4,8 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutRequest;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -12,15 +14,15 @@ import java.util.UUID;
 /**
  * What the operator has asked for on each host.
  *
- * @param options those of an ordinary restart, with the ID that the task's operations share. {@code ifRequired} applies to the reboot
- * @param command empty if there is only a reboot
+ * @param options those of an ordinary restart, with the ID that the task's operations share. {@code ifRequired} applies to any reboot
+ * @param command empty if there is only a reboot, or only a restart between {@link Hooks}
  */
 public record RestartTask(OperationRequest options, List<String> command, boolean reboot) {
 
     /** Returns a task that has a request ID. Throws if its options contradict each other. */
     public static RestartTask of(OperationRequest options, List<String> command, boolean reboot)
             throws CommandException {
-        if (options.ifRequired() && !reboot) {
+        if (options.ifRequired() && !reboot && !command.isEmpty()) {
             throw CommandException.usage("With a command, --if-required applies to the reboot, and so needs --reboot.");
         }
         return new RestartTask(
@@ -29,6 +31,21 @@ public record RestartTask(OperationRequest options, List<String> command, boolea
                         : options,
                 command,
                 reboot);
+    }
+
+    RestartTask withRequestId(String id) {
+        return new RestartTask(options.withRequestId(id), command, reboot);
+    }
+
+    /** Returns the rollout that records this task for these members. It has none of the command's arguments. */
+    RolloutRequest toRollout(List<String> memberIds) {
+        RolloutKind kind = isUpgrade() ? RolloutKind.UPGRADE : (reboot ? RolloutKind.REBOOT : RolloutKind.COMMAND);
+        return RolloutRequest.of(kind)
+                .withMembers(memberIds)
+                .withSubject(isUpgrade() || command.isEmpty() ? options.targetVersion() : program())
+                .withReason(options.reason())
+                .withIfRequired(options.ifRequired())
+                .withSettleSeconds(options.settleSeconds());
     }
 
     /** Returns the task as a capitalized verb or noun, such as "Reboot". */

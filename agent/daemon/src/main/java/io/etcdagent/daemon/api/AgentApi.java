@@ -42,6 +42,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RestorePreview;
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -231,6 +232,9 @@ public record AgentApi(
          */
         RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller)
                 throws RequestRefusedException;
+
+        /** Notes the report of the client that runs the current rollout. */
+        RolloutView reportRollout(RolloutReport report) throws RequestRefusedException;
 
         /**
          * Sends the current rollout and each change to the subscriber, until the rollout finishes or is paused.

@@ -112,6 +112,10 @@ public final class AgentRoutes {
                 changeRollout(Routes.PAUSE_ROLLOUT, RolloutState.PAUSED),
                 changeRollout(Routes.RESUME_ROLLOUT, RolloutState.RUNNING),
                 changeRollout(Routes.ABORT_ROLLOUT, RolloutState.ABORTED),
+                mutating(
+                        Method.POST,
+                        Routes.REPORT_ROLLOUT,
+                        request -> agent.rollouts().reportRollout(RequestParser.parseRolloutReport(request))),
                 events(
                         Routes.ROLLOUT_EVENTS,
                         request -> new Response.Events<RolloutView>(agent.rollouts()::followRollout)),

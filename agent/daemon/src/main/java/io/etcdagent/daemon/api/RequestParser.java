@@ -14,7 +14,9 @@ import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutKind;
+import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.json.MalformedMessageException;
@@ -111,7 +113,24 @@ final class RequestParser {
                 "A rollout can override only the gate preflight, and only for a restart.");
         List<String> members = rollout.members();
         require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
+        RolloutKind kind = rollout.kind();
+        require(
+                rollout.subject() == null
+                        || (kind != null && kind.needsClient() && FieldRules.isReason(rollout.subject())),
+                "\"subject\" must be one line, and is only for a rollout that the caller runs.");
         return rollout;
+    }
+
+    static RolloutReport parseRolloutReport(Request request) throws ApiException {
+        RolloutReport report = read(request, RolloutReport.class);
+        RolloutState end = report.end();
+        require(
+                end == null
+                        || end == RolloutState.SUCCEEDED
+                        || end == RolloutState.FAILED
+                        || end == RolloutState.INTERRUPTED,
+                "\"end\" must be succeeded, failed or interrupted.");
+        return report;
     }
 
     static RolloutChangeRequest parseRolloutChange(Request request) throws ApiException {

@@ -11,6 +11,7 @@ import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -50,6 +51,11 @@ final class RolloutsApi implements AgentApi.Rollouts {
                 targetState,
                 caller.requester(),
                 RequestParser.normalizeReason(request.reason()));
+    }
+
+    @Override
+    public RolloutView reportRollout(RolloutReport report) throws RequestRefusedException {
+        return rollouts.report(report);
     }
 
     @Override

@@ -159,6 +159,7 @@ public record HealthReports(
         others.addAll(warnings.describe(differences.agents(), view));
         Optional<RolloutView> rollout = rollouts.active();
         rollout.flatMap(PlannedWork::describePause).ifPresent(others::add);
+        others.addAll(PlannedWork.describeUnfinished(rollouts.unfinished()));
         boolean suspectsChange = view.findings().stream().anyMatch(finding -> finding.symptom() == Symptom.CHANGED)
                 && recommend(observation, diagnosed).plan().suspectsChange();
         Optional<Concern> maintenance =

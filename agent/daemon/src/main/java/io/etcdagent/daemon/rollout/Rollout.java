@@ -24,6 +24,7 @@ import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
 import io.etcdagent.protocol.RolloutViewBuilder;
+import io.etcdagent.protocol.UnfinishedRun;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -44,6 +45,8 @@ import org.jspecify.annotations.Nullable;
  * @param invocationId etcd's invocation ID when the latest step started, used to detect a restart; null before the
  *     first step
  * @param idempotencyKey identifies retries of the request on any node; null if the request had no key
+ * @param clientLease the ID of the lease that the reports of the rollout's client renew; null if it has no client, or
+ *     once that has reported its end
  */
 @Json
 public record Rollout(
@@ -51,7 +54,8 @@ public record Rollout(
         RolloutView view,
         List<String> excludedIds,
         @Nullable String invocationId,
-        @Nullable IdempotencyKey idempotencyKey) {
+        @Nullable IdempotencyKey idempotencyKey,
+        @Nullable Long clientLease) {
 
     static final NextStep SHOW_ROLLOUT = NextStep.here("To see the rollout", Show.ROLLOUT);
 
@@ -71,9 +75,12 @@ public record Rollout(
         return view.kind() == RolloutKind.DEFRAGMENT && view.ifRequired();
     }
 
-    /** Returns whether the rollout is running or paused, which prevents starting another one. */
     boolean isActive() {
-        return isRunning() || view.state() == RolloutState.PAUSED;
+        return view.isActive();
+    }
+
+    boolean needsClient() {
+        return view.kind().needsClient();
     }
 
     boolean belongsTo(ClusterId cluster) {
@@ -133,7 +140,9 @@ public record Rollout(
 
     /** Returns the public view, with the members in their planned order. */
     RolloutView view(Optional<MemberId> leader) {
-        return view.toBuilder().members(sortMembers(view.members(), leader)).build();
+        return needsClient()
+                ? view
+                : view.toBuilder().members(sortMembers(view.members(), leader)).build();
     }
 
     /**
@@ -190,7 +199,7 @@ public record Rollout(
         return pauseAutomatically(withMemberDetails(Notice.of(labels(failedMembers) + " failed."), failedMembers), now);
     }
 
-    private String successSummary() {
+    String successSummary() {
         int total = view.members().size();
         int succeededCount = view.membersInState(RolloutMemberState.SUCCEEDED).size();
         if (succeededCount == 0) {
@@ -244,7 +253,7 @@ public record Rollout(
             }
         }
         RolloutView reconciled = view.toBuilder().notes(notes).members(members).build();
-        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey);
+        return new Rollout(clusterId, reconciled, excluded, invocationId, idempotencyKey, clientLease);
     }
 
     /**
@@ -269,16 +278,28 @@ public record Rollout(
      * Changes the state at an operator's request. Returns the rollout unchanged if it is already in that state.
      *
      * <p>After a pause or an abort no further step starts, but a member that is down is still started and verified.
-     * Resuming retries the failed members.
+     * Resuming retries the failed members. Aborting a rollout that has ended gives up the {@link UnfinishedRun}s.
      */
     Rollout transitionTo(RolloutState target, String requestedBy, String reason, String now)
             throws RequestRefusedException {
+        List<UnfinishedRun> unfinished = isActive() ? List.of() : UnfinishedRun.findAll(view);
+        Optional<UnfinishedRun> own =
+                unfinished.stream().filter(run -> run.id().equals(id())).findFirst();
+        if (target == RolloutState.ABORTED && !unfinished.isEmpty()) {
+            return (own.isPresent() ? abort(requestedBy, reason, now) : this).withEarlier(List.of());
+        }
         if (view.state() == target) {
             return this;
         }
+        if (own.isPresent()) {
+            throw new RequestRefusedException(
+                    RequestRefusedException.Reason.CONFLICT,
+                    Notice.of(own.get().describe()).withNext(own.get().steps()),
+                    ConflictView.of(view));
+        }
         if (!isActive()) {
-            String outcome = view.state() == RolloutState.ABORTED
-                    ? "been aborted"
+            String outcome = view.state() == RolloutState.ABORTED || view.state() == RolloutState.INTERRUPTED
+                    ? "been " + view.state().wireName()
                     : view.state().wireName();
             throw conflict(Notice.of(title() + " has already " + outcome + "."));
         }
@@ -289,13 +310,17 @@ public record Rollout(
                         withReason(Notice.of(title() + " was paused by " + requestedBy + "."), reason));
             case RUNNING ->
                 resume(withReason(Notice.of(title() + " was resumed by " + requestedBy + "."), reason), now);
-            case ABORTED ->
-                end(
-                        RolloutState.ABORTED,
-                        withReason(Notice.of(title() + " was aborted by " + requestedBy + "."), reason),
-                        now);
-            case PLANNED, SUCCEEDED, FAILED -> throw new IllegalArgumentException("Invalid target state: " + target);
+            case ABORTED -> abort(requestedBy, reason, now);
+            case PLANNED, SUCCEEDED, FAILED, INTERRUPTED ->
+                throw new IllegalArgumentException("Invalid target state: " + target);
         };
+    }
+
+    private Rollout abort(String requestedBy, String reason, String now) {
+        return end(
+                RolloutState.ABORTED,
+                withReason(Notice.of(title() + " was aborted by " + requestedBy + "."), reason),
+                now);
     }
 
     private static Notice withReason(Notice notice, String reason) {
@@ -354,7 +379,15 @@ public record Rollout(
     }
 
     Rollout withInvocationId(String newInvocationId) {
-        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey);
+        return new Rollout(clusterId, view, excludedIds, newInvocationId, idempotencyKey, clientLease);
+    }
+
+    Rollout withClientLease(@Nullable Long lease) {
+        return new Rollout(clusterId, view, excludedIds, invocationId, idempotencyKey, lease);
+    }
+
+    Rollout withEarlier(List<UnfinishedRun> runs) {
+        return withView(view.toBuilder().earlier(runs.isEmpty() ? null : runs));
     }
 
     Rollout withRevision(long revision) {
@@ -390,8 +423,8 @@ public record Rollout(
                 notice);
     }
 
-    private Rollout withView(RolloutViewBuilder builder) {
-        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey);
+    Rollout withView(RolloutViewBuilder builder) {
+        return new Rollout(clusterId, builder.build(), excludedIds, invocationId, idempotencyKey, clientLease);
     }
 
     /** Returns a copy of the member in a new state. */

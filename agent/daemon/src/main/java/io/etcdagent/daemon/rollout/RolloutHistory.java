@@ -5,7 +5,6 @@ import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.StateFile;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.Notice;
-import io.etcdagent.protocol.RequestKind;
 import io.etcdagent.protocol.RequestOutcome;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
@@ -109,8 +108,8 @@ public final class RolloutHistory {
 
         return Optional.of(new HistoryEntry(
                 rollout.id(),
-                kindOf(rollout),
-                /* subject= */ null,
+                rollout.kind().request(),
+                rollout.subject(),
                 outcomeOf(rollout),
                 rollout.reason(),
                 rollout.requestedBy(),
@@ -133,6 +132,9 @@ public final class RolloutHistory {
     private static HistoryEntry.Part toPart(RolloutView rollout, RolloutMemberView member) {
         Notice notice = member.notice();
         String message = notice == null ? member.message() : notice.brief(member.state() == RolloutMemberState.FAILED);
+        if (message.isEmpty()) {
+            message = member.state().wireName();
+        }
         return new HistoryEntry.Part(
                 null,
                 null,
@@ -143,13 +145,6 @@ public final class RolloutHistory {
                 message.substring(0, Math.min(message.length(), MAX_MESSAGE_LENGTH)));
     }
 
-    private static RequestKind kindOf(RolloutView rollout) {
-        return switch (rollout.kind()) {
-            case RESTART -> RequestKind.ROLLING_RESTART;
-            case DEFRAGMENT -> RequestKind.ROLLING_DEFRAGMENT;
-        };
-    }
-
     private static RequestOutcome outcomeOf(RolloutView rollout) {
         return switch (rollout.state()) {
             case PLANNED, RUNNING -> RequestOutcome.ONGOING;
@@ -157,6 +152,7 @@ public final class RolloutHistory {
             case SUCCEEDED -> RequestOutcome.SUCCEEDED;
             case FAILED -> RequestOutcome.FAILED;
             case ABORTED -> RequestOutcome.ABORTED;
+            case INTERRUPTED -> RequestOutcome.UNFINISHED;
         };
     }
 }

@@ -38,6 +38,7 @@ import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.Step;
+import io.etcdagent.protocol.UnfinishedRun;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.ArrayList;
@@ -70,6 +71,7 @@ final class RolloutPlanner {
     private final Operations operations;
     private final OperationServices services;
 
+    private final ClientRollouts clients;
     private final PreflightSurvey survey;
     private final Spelling spelling;
     private final Time time;
@@ -79,12 +81,14 @@ final class RolloutPlanner {
             AgentRegistry registry,
             Operations operations,
             OperationServices services,
+            ClientRollouts clients,
             PreflightSurvey survey,
             Time time) {
         this.store = store;
         this.registry = registry;
         this.operations = operations;
         this.services = services;
+        this.clients = clients;
         this.survey = survey;
         this.spelling = services.localEtcd().spelling();
         this.time = time;
@@ -108,10 +112,12 @@ final class RolloutPlanner {
             return rollout.end(RolloutState.SUCCEEDED, NOTHING_TO_DO, time.timestamp());
         }
         List<GateView> failedGates = List.of();
-        if (findActive(node).isEmpty()) {
-            failedGates = Gate.failed(checkGates(rollout, cluster));
+        Optional<Rollout> previous = findPrevious(node);
+        if (previous.filter(Rollout::isActive).isEmpty()) {
+            // A client has each host check its own gates.
+            failedGates = rollout.needsClient() ? List.of() : Gate.failed(checkGates(rollout, cluster));
             Optional<Rollout> created =
-                    failedGates.isEmpty() ? store.create(rollout, pointerRevision) : Optional.empty();
+                    failedGates.isEmpty() ? create(rollout, previous, pointerRevision) : Optional.empty();
             if (created.isPresent()) {
                 return created.get();
             }
@@ -119,6 +125,32 @@ final class RolloutPlanner {
         // Another rollout may have been started meanwhile, by a retry of this request or by another caller.
         duplicate = findDuplicate(key);
         return duplicate.isPresent() ? duplicate.get() : joinOrRefuse(rollout, findActive(node), failedGates);
+    }
+
+    private Optional<Rollout> create(Rollout planned, Optional<Rollout> previous, long pointerRevision)
+            throws CoordinationException {
+        Rollout rollout = planned.withEarlier(
+                previous.map(found -> UnfinishedRun.findAll(found.view())).orElse(List.of()));
+        return store.create(rollout.needsClient() ? clients.renewLease(rollout) : rollout, pointerRevision);
+    }
+
+    /** Returns the latest rollout of this cluster, which is stored as interrupted if its client has gone. */
+    private Optional<Rollout> findPrevious(LocalNode node) throws CoordinationException {
+        Rollout stored = store.current()
+                .filter(rollout -> rollout.belongsTo(node.cluster()))
+                .orElse(null);
+        if (stored == null) {
+            return Optional.empty();
+        }
+        try {
+            Rollout checked = clients.awaitClient(stored);
+            // If the write fails, another agent has noticed it first, or the client is back.
+            Optional<Rollout> written = checked.equals(stored) ? Optional.of(stored) : store.write(checked);
+            return written.isPresent() ? written : store.current();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return Optional.of(stored);
+        }
     }
 
     /** Returns the active rollout if it does the same, as when the timers of several hosts fire together. */
@@ -151,8 +183,16 @@ final class RolloutPlanner {
         if (plan.hasNothingToDo()) {
             return plan.asPlan(NOTHING_TO_DO, List.of());
         }
-        List<GateView> gates = checkGates(plan, cluster);
-        gates.add(checkNoOtherRollout(node));
+        List<GateView> gates = plan.needsClient() ? new ArrayList<>() : checkGates(plan, cluster);
+        try {
+            gates.add(checkNoOtherRollout(node));
+        } catch (CoordinationException e) {
+            if (plan.needsClient()) {
+                // The hosts' own gates have the cause.
+                throw e;
+            }
+            gates.add(GateView.fail(GateId.NO_OTHER_ROLLOUT, e.getMessage(), CHECK_HEALTH));
+        }
         String outcome = Gate.failed(gates).isEmpty() ? "all gates pass." : "the rollout would be refused.";
         Notice notice = Notice.of("Dry run: " + outcome + " Nothing was started.");
         boolean defragments = plan.view().kind() == RolloutKind.DEFRAGMENT
@@ -211,12 +251,13 @@ final class RolloutPlanner {
                 .settleMillis(
                         OperationRequest.settleTime(request.settleSeconds()).toMillis())
                 .overrides(request.overrides())
+                .subject(request.subject())
                 .notes(notes)
                 .members(members)
                 .build();
         List<String> excludedIds =
                 excluded.stream().map(member -> member.id().hex()).toList();
-        return new Rollout(node.cluster().hex(), view, excludedIds, null, key.orElse(null));
+        return new Rollout(node.cluster().hex(), view, excludedIds, null, key.orElse(null), null);
     }
 
     /**
@@ -269,7 +310,7 @@ final class RolloutPlanner {
     }
 
     /**
-     * Returns the selected members in their planned order: followers by ID, then the leader. For a dry run, each
+     * Returns the selected members in their planned order: followers by ID, then the leader. A client has its own. For a dry run, each
      * member's message explains its position. Makes no remote calls.
      *
      * @param leftOut the members to omit if the request names none
@@ -311,7 +352,8 @@ final class RolloutPlanner {
                                     view, RolloutMemberState.SKIPPED, Notice.of("Too little would be freed."), now)
                             : view);
         }
-        return Rollout.sortMembers(members, leader);
+        RolloutKind kind = request.kind();
+        return kind != null && kind.needsClient() ? members : Rollout.sortMembers(members, leader);
     }
 
     /** Returns the members with the given names or IDs, without duplicates. */
@@ -484,17 +526,14 @@ final class RolloutPlanner {
     }
 
     /** Checks for a dry run that no other rollout is active. An actual start relies on {@link RolloutStore#create}. */
-    private GateView checkNoOtherRollout(LocalNode node) {
-        try {
-            Optional<Rollout> active = findActive(node);
-            if (active.isEmpty()) {
-                return GateView.pass(GateId.NO_OTHER_ROLLOUT, "No other rollout is running or paused.");
-            }
-            Notice conflict = describeConflict(active.get());
-            return GateView.fail(
-                    GateId.NO_OTHER_ROLLOUT, conflict.summary(), conflict.next().toArray(NextStep[]::new));
-        } catch (CoordinationException e) {
-            return GateView.fail(GateId.NO_OTHER_ROLLOUT, e.getMessage(), CHECK_HEALTH);
-        }
+    private GateView checkNoOtherRollout(LocalNode node) throws CoordinationException {
+        return findPrevious(node)
+                .filter(Rollout::isActive)
+                .map(RolloutPlanner::describeConflict)
+                .map(conflict -> GateView.fail(
+                        GateId.NO_OTHER_ROLLOUT,
+                        conflict.summary(),
+                        conflict.next().toArray(NextStep[]::new)))
+                .orElseGet(() -> GateView.pass(GateId.NO_OTHER_ROLLOUT, "No other rollout is running or paused."));
     }
 }

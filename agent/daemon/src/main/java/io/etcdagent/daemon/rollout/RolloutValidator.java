@@ -8,8 +8,12 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberView;
 import io.etcdagent.protocol.RolloutView.RolloutPause;
+import io.etcdagent.protocol.UnfinishedRun;
 import java.util.HashSet;
+import java.util.List;
+import java.util.Objects;
 import java.util.Set;
+import java.util.stream.Stream;
 
 /**
  * Validates a stored rollout as strictly as the request that starts one. Messages and log lines are only displayed, and
@@ -39,6 +43,14 @@ final class RolloutValidator {
         require("overrides", FieldRules.isRolloutOverrides(view.overrides()));
         RolloutPause pause = view.pause();
         require("pause", pause == null || (FieldRules.isLine(pause.pausedBy()) && FieldRules.isLine(pause.since())));
+        require("subject", FieldRules.isReason(view.subject()));
+        require(
+                "afterPending",
+                Stream.ofNullable(view.afterPending()).flatMap(List::stream).allMatch(FieldRules::isHexId));
+        List<UnfinishedRun> earlier = Objects.requireNonNullElse(view.earlier(), List.of());
+        require(
+                "earlier",
+                earlier.size() <= UnfinishedRun.MAX_COUNT && earlier.stream().allMatch(RolloutValidator::isValid));
         Set<String> memberIds = new HashSet<>();
         for (RolloutMemberView member : view.members()) {
             require("members.id", FieldRules.isHexId(member.id()) && memberIds.add(member.id()));
@@ -46,5 +58,15 @@ final class RolloutValidator {
             require("members.startedAt", FieldRules.isLine(member.startedAt()));
             require("members.endedAt", FieldRules.isLine(member.endedAt()));
         }
+    }
+
+    private static boolean isValid(UnfinishedRun run) {
+        return FieldRules.isId(run.id())
+                && FieldRules.isReason(run.subject())
+                && FieldRules.isReason(run.reason())
+                && FieldRules.isLine(run.requestedBy())
+                && Stream.of(run.left(), run.busy(), run.afterPending())
+                        .flatMap(List::stream)
+                        .allMatch(FieldRules::isLine);
     }
 }

@@ -25,9 +25,11 @@ import io.etcdagent.daemon.space.OfflineDefragmenter;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.UnfinishedRun;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -66,6 +68,7 @@ public final class Rollouts implements AutoCloseable {
 
     private final RolloutStore store;
     private final RolloutPlanner planner;
+    private final ClientRollouts clients;
 
     private final PreflightSurvey survey;
 
@@ -110,7 +113,8 @@ public final class Rollouts implements AutoCloseable {
         this.node = services.localEtcd()::node;
         this.alarmPause = new AlarmPause(services.localEtcd()::latestView, services.observer(), time);
         this.loop = new Loop("rollout", this::poll, time);
-        this.planner = new RolloutPlanner(store, registry, operations, services, survey, time);
+        this.clients = new ClientRollouts(services, operations, time);
+        this.planner = new RolloutPlanner(store, registry, operations, services, clients, survey, time);
         this.worker = new RolloutWorker(store, registry, operations, services, time, gateTimeout, loop::wake);
         store.addListener(loop::wake);
         survey.addListener(loop::wake);
@@ -121,7 +125,7 @@ public final class Rollouts implements AutoCloseable {
     }
 
     /**
-     * Starts a rollout, which the agents then run on their own. A dry run starts nothing and returns the planned order
+     * Starts a rollout, which the agents or the caller then run. A dry run starts nothing and returns the planned order
      * and the results of all gates.
      */
     public RolloutView submit(RolloutRequest request, String requestedBy, Optional<IdempotencyKey> key)
@@ -176,6 +180,26 @@ public final class Rollouts implements AutoCloseable {
         throw new RequestRefusedException(Reason.CONFLICT, "The rollout is being modified concurrently. Try again.");
     }
 
+    /** Notes the report of the client that runs the current rollout. */
+    public RolloutView report(RolloutReport report) throws RequestRefusedException {
+        try {
+            for (int attempt = 0; attempt < MAX_WRITE_ATTEMPTS; attempt++) {
+                Rollout rollout = current(Optional.of(report.rollout()));
+                Rollout updated = ClientProgress.apply(rollout, report, time.timestamp());
+                if (updated.clientLease() != null) {
+                    updated = clients.renewLease(updated);
+                }
+                Optional<Rollout> written = updated.equals(rollout) ? Optional.of(rollout) : store.write(updated);
+                if (written.isPresent()) {
+                    return written.get().view();
+                }
+            }
+        } catch (CoordinationException e) {
+            throw new RequestRefusedException(Reason.NOT_READY, e);
+        }
+        throw new RequestRefusedException(Reason.NOT_READY, "The rollout is being modified concurrently. Try again.");
+    }
+
     /** Returns the rollout with the pause that its clients have been shown. Otherwise a resume would find nothing to do. */
     private Rollout storeAlarmPause(Rollout rollout) throws RequestRefusedException {
         Rollout paused = alarmPause.findKnown(rollout).orElse(null);
@@ -194,7 +218,7 @@ public final class Rollouts implements AutoCloseable {
     public Optional<String> abortActive(String requestedBy, String reason) throws RequestRefusedException {
         Optional<String> id;
         try {
-            id = read().filter(Rollouts::isActive).map(RolloutView::id);
+            id = read().filter(RolloutView::isActive).map(RolloutView::id);
         } catch (CoordinationException e) {
             throw new RequestRefusedException(Reason.NOT_READY, e);
         }
@@ -202,10 +226,6 @@ public final class Rollouts implements AutoCloseable {
             change(id, Optional.empty(), RolloutState.ABORTED, requestedBy, reason);
         }
         return id;
-    }
-
-    private static boolean isActive(RolloutView rollout) {
-        return rollout.state() == RolloutState.RUNNING || rollout.state() == RolloutState.PAUSED;
     }
 
     private Rollout current(Optional<String> expectedId) throws RequestRefusedException, CoordinationException {
@@ -236,7 +256,12 @@ public final class Rollouts implements AutoCloseable {
 
     /** Returns the running or paused rollout as of the last poll. */
     public Optional<RolloutView> active() {
-        return latest().filter(Rollouts::isActive);
+        return latest().filter(RolloutView::isActive);
+    }
+
+    /** Returns what clients have left undone, as of the last poll. */
+    public List<UnfinishedRun> unfinished() {
+        return latest().map(UnfinishedRun::findAll).orElse(List.of());
     }
 
     /** Returns the parse error that causes the latest rollout to be ignored, or empty if there is none. */
@@ -265,7 +290,8 @@ public final class Rollouts implements AutoCloseable {
 
     /** Reads the latest rollout of this cluster from etcd. */
     public Optional<RolloutView> read() throws CoordinationException {
-        return toLocalView(store.current());
+        Optional<Rollout> stored = store.current();
+        return toLocalView(stored.isEmpty() ? stored : Optional.of(clients.checkClient(stored.get())));
     }
 
     /** Reads one of this cluster's recent rollouts from etcd. */
@@ -370,7 +396,8 @@ public final class Rollouts implements AutoCloseable {
             subscribers.clear();
             return;
         }
-        if (!rollout.isActive()) {
+        // The client of an interrupted rollout may be back.
+        if (!rollout.isActive() && rollout.view().state() != RolloutState.INTERRUPTED) {
             endedRollouts.add(rollout.id());
         } else if (endedRollouts.contains(rollout.id())) {
             store.write(rollout.end(
@@ -380,11 +407,36 @@ public final class Rollouts implements AutoCloseable {
                     time.timestamp()));
             return;
         }
+        Rollout checked = clients.checkClient(rollout);
+        Rollout noted = local.isPresent() ? clients.withLocalTurns(checked, local.get()) : checked;
+        if (rollout.needsClient()) {
+            logAndPublish(noted.view(), noted.view());
+            storeIfPossible(rollout, noted);
+        } else if (!storeIfPossible(rollout, noted)) {
+            advance(rollout, local);
+        }
+    }
+
+    /** Returns whether a change was written. One that an alarm refuses is found again by the next poll. */
+    private boolean storeIfPossible(Rollout stored, Rollout updated) {
+        try {
+            return !updated.equals(stored) && store.write(updated).isPresent();
+        } catch (CoordinationException e) {
+            log.debug("Cannot note what has become of a client's rollout: {}", e.getMessage());
+            return false;
+        }
+    }
+
+    /** Logs each change on every node, so that the history is available everywhere. */
+    private void logAndPublish(RolloutView stored, RolloutView shown) {
+        statusLog.info("Rollout status (unverified): {}", stored.message());
+        subscribers.publish(shown);
+    }
+
+    private void advance(Rollout rollout, Optional<LocalNode> local) throws CoordinationException {
         Optional<MemberId> leader = rollout.view().isIdle() ? Optional.empty() : store.leader();
-        // Log each change on every node, so that the history is available everywhere.
-        statusLog.info("Rollout status (unverified): {}", rollout.view().message());
         Optional<Rollout> paused = alarmPause.findDue(rollout);
-        subscribers.publish(alarmPause.show(rollout).view(leader));
+        logAndPublish(rollout.view(), alarmPause.show(rollout).view(leader));
         if (paused.isPresent()) {
             worker.cancelStep("writes are refused");
             store.write(paused.get());

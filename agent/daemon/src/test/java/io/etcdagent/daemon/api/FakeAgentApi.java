@@ -25,6 +25,7 @@ import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.RolloutChangeRequest;
+import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -223,6 +224,11 @@ public final class FakeAgentApi
     @Override
     public RolloutView changeRollout(RolloutState targetState, RolloutChangeRequest request, Caller caller) {
         return Samples.rollout(targetState);
+    }
+
+    @Override
+    public RolloutView reportRollout(RolloutReport report) {
+        return Samples.rollout(RolloutState.RUNNING);
     }
 
     @Override

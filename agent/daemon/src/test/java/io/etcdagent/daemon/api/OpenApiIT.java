@@ -1,11 +1,11 @@
 package io.etcdagent.daemon.api;
 
-import io.etcdagent.protocol.Routes;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.http.Curl;
 import io.etcdagent.daemon.testing.SharedClusterExtension;
 import io.etcdagent.protocol.OperationKind;
+import io.etcdagent.protocol.Routes;
 import io.etcdagent.testkit.TestAgent;
 import io.etcdagent.testkit.TestAgents;
 import org.junit.jupiter.api.Tag;

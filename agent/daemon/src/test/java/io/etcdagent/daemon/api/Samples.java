@@ -219,6 +219,9 @@ public final class Samples {
                                 new RolloutMemberView("1", "m1", member, null, "", null, null, List.of(), null, null))
                         .toList(),
                 revision,
+                null,
+                null,
+                null,
                 null);
     }
 }

@@ -31,7 +31,7 @@ final class RolloutFixture {
                 .settleMillis(2000)
                 .members(List.of(member(M3, "m3"), member(M1, "m1"), member(M2, "m2")))
                 .build();
-        return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null);
+        return new Rollout("cdf8", view, List.of(EXCLUDED.hex()), null, null, null);
     }
 
     private static RolloutMemberView member(MemberId id, String name) {

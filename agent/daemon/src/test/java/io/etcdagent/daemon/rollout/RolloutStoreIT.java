@@ -257,7 +257,7 @@ final class RolloutStoreIT {
                 .gates(gates)
                 .members(List.of(member))
                 .build();
-        put(VersionedJson.write(StoredFormat.ROLLOUT, new Rollout("cdf8", view, List.of(), null, null)));
+        put(VersionedJson.write(StoredFormat.ROLLOUT, new Rollout("cdf8", view, List.of(), null, null, null)));
 
         for (Rollout read : List.of(
                 current(),

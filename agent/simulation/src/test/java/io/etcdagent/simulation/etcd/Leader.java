@@ -1,6 +1,8 @@
 package io.etcdagent.simulation.etcd;
 
+import io.etcdagent.daemon.etcd.client.EtcdConnection.LeaseInfo;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
+import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.simulation.etcd.EtcdExit.Cause;
@@ -210,12 +212,20 @@ public final class Leader {
 
     /** Renews a lease. A renewal without a quorum is harmless, because the next leader resets all leases. */
     Duration keepAlive(long lease) throws RejectedException {
-        Duration timeToLive = state().leases().get(lease);
-        if (timeToLive == null || leaseDeadlines.getOrDefault(lease, 0L) <= scheduler.nanos()) {
-            throw new RejectedException(Kind.NOT_FOUND, "requested lease not found");
-        }
+        Duration timeToLive = describeLease(new LeaseId(lease)).granted();
         leaseDeadlines.put(lease, scheduler.deadlineAfter(timeToLive));
         return timeToLive;
+    }
+
+    /** Like etcd, counts whole seconds. */
+    LeaseInfo describeLease(LeaseId lease) throws RejectedException {
+        Duration timeToLive = state().leases().get(lease.value());
+        long remainingNanos = leaseDeadlines.getOrDefault(lease.value(), 0L) - scheduler.nanos();
+        if (timeToLive == null || remainingNanos <= 0) {
+            throw new RejectedException(Kind.NOT_FOUND, "requested lease not found");
+        }
+        Duration remaining = Duration.ofSeconds(Duration.ofNanos(remainingNanos).toSeconds());
+        return new LeaseInfo(lease, timeToLive, remaining, List.of(), /* keysIncluded= */ false);
     }
 
     void revokeLease(long lease) {

@@ -465,7 +465,11 @@ public final class SimulatedConnection implements EtcdConnection {
     }
 
     @Override
-    public LeaseInfo lease(LeaseId lease, Duration timeout) {
-        throw notSimulated();
+    public LeaseInfo lease(LeaseId lease, Duration timeout) throws EtcdException {
+        return call(
+                "read lease " + lease,
+                Scope.PUBLIC_ON_VOTERS,
+                timeout,
+                server -> server.awaitLeader().describeLease(lease));
     }
 }

@@ -483,7 +483,7 @@ final class DisasterSchedule {
                         name(rollout.kind()),
                         switch (rollout.state()) {
                             case SUCCEEDED -> Outcome.SUCCEEDED;
-                            case PAUSED, FAILED, ABORTED -> Outcome.FAILED;
+                            case PAUSED, FAILED, ABORTED, INTERRUPTED -> Outcome.FAILED;
                             case PLANNED, RUNNING -> Outcome.UNKNOWN;
                         }));
     }

@@ -4,9 +4,11 @@ import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EventFollower;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.restart.Agent;
+import io.etcdagent.ctl.restart.ClientRollout;
 import io.etcdagent.ctl.restart.ClusterRestart;
 import io.etcdagent.ctl.restart.ClusterUpgrade;
 import io.etcdagent.ctl.restart.Console;
+import io.etcdagent.ctl.restart.Hooks;
 import io.etcdagent.ctl.restart.MemberRestart;
 import io.etcdagent.ctl.restart.RestartTask;
 import io.etcdagent.daemon.api.http.ApiException;
@@ -25,10 +27,14 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RolloutReport;
+import io.etcdagent.protocol.RolloutRequest;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.simulation.host.SimulatedAgent;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
 import io.etcdagent.simulation.kernel.SimulatedTime;
+import java.net.HttpURLConnection;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
@@ -41,7 +47,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 
 /**
- * Runs the shipped {@link ClusterRestart} and {@link ClusterUpgrade} on a workstation, and {@link MemberRestart} as a
+ * Runs the shipped {@link ClientRollout} on a workstation, and {@link MemberRestart} as a
  * process on each host. It takes the place of {@code RestartScreen}, and so must call them in the same order.
  */
 final class SimulatedRestartClient implements ClusterRestart.Login {
@@ -60,6 +66,11 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         /** Returns the time until the shutdown that the command has scheduled, if any. */
         default Optional<Duration> timeUntilShutdown(SimulatedHost host) {
             return Optional.empty();
+        }
+
+        /** Runs a line of {@code --before} or {@code --after}, and returns whether it has succeeded. */
+        default boolean runHook(String line, String member) {
+            throw new IllegalStateException("the task has no hooks");
         }
 
         /** Returns whether the command has begun a shutdown. */
@@ -87,6 +98,11 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
 
     /** The host on which the workstation's process runs, if any. */
     Optional<SimulatedHost> ownHost = Optional.empty();
+
+    /** The names in {@code --members}, or empty for all. */
+    List<String> members = List.of();
+
+    Hooks hooks = Hooks.NONE;
 
     SimulatedRestartClient(Scheduler scheduler, List<SimulatedHost> hosts, RestartTask task, Work work) {
         this.scheduler = scheduler;
@@ -122,9 +138,18 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
             show("The list is refused.");
             return ExitCode.REFUSED;
         }
-        ClusterRestart restart = new ClusterRestart(task, List.copyOf(reports.keySet()), this, workstation);
+        List<Connection> listed = List.copyOf(reports.keySet());
+        List<Connection> selected = listed.stream()
+                .filter(agent ->
+                        members.isEmpty() || members.contains(agent.node().memberName()))
+                .toList();
+        ClusterRestart restart = new ClusterRestart(task, selected, this, workstation);
         procedure = Optional.of(restart);
-        Optional<List<OperationView>> checks = restart.check();
+        if (hosts.size() == 1 && !task.isUpgrade()) {
+            return restart.check().isEmpty() ? ExitCode.REFUSED : restart.runOnSingleHost();
+        }
+        ClientRollout rollout = new ClientRollout(restart, listed, hooks, workstation);
+        Optional<List<OperationView>> checks = rollout.check();
         if (checks.isEmpty()) {
             return ExitCode.REFUSED;
         }
@@ -132,7 +157,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         if (task.options().dryRun()) {
             return ExitCode.OK;
         }
-        return task.isUpgrade() ? new ClusterUpgrade(task, restart, workstation).run() : restart.run();
+        return rollout.run();
     }
 
     private static HealthReport survey(SimulatedHost host) throws Exception {
@@ -180,6 +205,16 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         return workstation.result;
     }
 
+    /** Returns the ID that the operations on the hosts have. */
+    String requestId() {
+        return String.valueOf(
+                procedure.map(ClusterRestart::task).orElse(task).options().requestId());
+    }
+
+    boolean isRecorded() {
+        return !requestId().equals(task.options().requestId());
+    }
+
     List<String> done() {
         return names(procedure.map(ClusterRestart::done).orElse(List.of()));
     }
@@ -196,6 +231,10 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
 
     void killWorkstation() {
         workstation.kill();
+    }
+
+    void freezeWorkstation(Duration duration) {
+        workstation.process.orElseThrow().freeze(duration);
     }
 
     void killOnHost() {
@@ -217,7 +256,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
     }
 
     @Override
-    public ExitCode restart(Agent agent) {
+    public ExitCode restart(Agent agent, RestartTask recorded) {
         SimulatedHost host = ((Connection) agent).host;
         if (!host.isPoweredOn()) {
             return ExitCode.UNREACHABLE;
@@ -226,7 +265,11 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         Connection own = new Connection(host, agent.node(), process);
         onHost = process;
         connected = true;
-        process.start(new MemberRestart(task, own, own, process)::run, Optional.of(host));
+        process.start(
+                task.command().isEmpty() && !task.reboot()
+                        ? () -> ExitCode.of(own.run(recorded.options()).state())
+                        : new MemberRestart(recorded, own, own, process)::run,
+                Optional.of(host));
         scheduler.waitUntil(() -> !process.isRunning() || !connected, Scheduler.FOREVER, "ssh");
         return process.result.filter(result -> connected).orElse(ExitCode.UNREACHABLE);
     }
@@ -290,6 +333,22 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         @Override
         public void sleep(Duration duration) {
             scheduler.sleep(duration, "ctl waits");
+        }
+
+        @Override
+        public Runnable repeat(Duration interval, Runnable action) {
+            AtomicBoolean stopped = new AtomicBoolean();
+            process.orElseThrow().start("heartbeat", () -> {
+                while (!scheduler.waitUntil(stopped::get, interval, "heartbeat")) {
+                    action.run();
+                }
+            });
+            return () -> stopped.set(true);
+        }
+
+        @Override
+        public int runHook(String line, NodeHealth node) {
+            return work.runHook(line, node.memberName()) ? 0 : 1;
         }
 
         @Override
@@ -375,6 +434,30 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
                 }
             });
             return () -> closed.set(true);
+        }
+
+        @Override
+        public RolloutView startRollout(RolloutRequest request) throws CommandException {
+            return callOnce(api -> api.rollouts().startRollout(request, Optional.empty(), CALLER));
+        }
+
+        @Override
+        public RolloutView report(RolloutReport report) throws CommandException {
+            return callOnce(api -> api.rollouts().reportRollout(report));
+        }
+
+        private <T> T callOnce(SimulatedHost.ApiCall<T> call) throws CommandException {
+            if (!process.isRunning()) {
+                // Unlike a real process, a killed one runs its finally blocks.
+                throw failure("killed");
+            }
+            try {
+                return host.call(call).orElseThrow(() -> failure("no response"));
+            } catch (ApiException e) {
+                throw new CommandException(
+                        e.problem().status() == HttpURLConnection.HTTP_CONFLICT ? ExitCode.REFUSED : ExitCode.FAILED,
+                        Notice.of(String.valueOf(e.getMessage())));
+            }
         }
 
         @Override

@@ -26,7 +26,8 @@ import java.util.function.UnaryOperator;
  *
  * <ul>
  *   <li>U1: a run stops no member before the backup that it has named is on that host's disk.
- *   <li>U2: exit status 0 means that all members run the version, and that the cluster version is that version's.
+ *   <li>U2: exit status 0 means that all members run the version, and that the cluster version is that version's. With
+ *       {@code --members}, it means that those run it.
  * </ul>
  */
 final class SimulatedUpgrades {
@@ -165,6 +166,13 @@ final class SimulatedUpgrades {
                     .anyMatch(copy -> client.screen.contains(prefix + copy.name()));
         }
 
+        private boolean runsVersionOnSelectedMembers() {
+            return !client.members.isEmpty()
+                    && client.members.stream()
+                            .allMatch(name ->
+                                    fixture.etcd.node(name).settings().version().equals(target));
+        }
+
         /** Judges the exit status in the step in which it appears. */
         private boolean isResultTrue() {
             if (resultChecked || client.result().isEmpty()) {
@@ -173,6 +181,7 @@ final class SimulatedUpgrades {
             resultChecked = true;
             return client.result().get() != ExitCode.OK
                     || task.options().dryRun()
+                    || runsVersionOnSelectedMembers()
                     || (listed.stream()
                                     .allMatch(host -> fixture.node(host)
                                             .settings()
@@ -188,8 +197,7 @@ final class SimulatedUpgrades {
                 .storedCheckpoint()
                 .filter(checkpoint -> checkpoint.kind() == OperationKind.STOP_FOR_UPGRADE)
                 .ifPresent(checkpoint -> runs.stream()
-                        .filter(run -> String.valueOf(checkpoint.requestId())
-                                .equals(run.task.options().requestId()))
+                        .filter(run -> String.valueOf(checkpoint.requestId()).equals(run.client.requestId()))
                         .findFirst()
                         .orElseThrow()
                         .checkBackup());

@@ -14,8 +14,10 @@ import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutRequestBuilder;
+import io.etcdagent.protocol.Verdict;
 import io.etcdagent.simulation.filesystem.Content;
 import io.etcdagent.simulation.host.SimulatedDisk;
 import io.etcdagent.simulation.host.SimulatedHost;
@@ -102,6 +104,53 @@ class UpgradeSimulationTest {
             assertFalse(repeated.client.screen.toString().contains("Backup"), repeated.client.screen::toString);
             cluster.new Run(OLD).assertExits(ExitCode.REFUSED).assertShown("upgrade-path");
             assertEquals(3, cluster.commands.size());
+        });
+    }
+
+    @Test
+    void upgrade_oneMemberGoesFirst_blocksNothingAndWarnsAtLastMember() {
+        onThreeHosts(cluster -> {
+            SimulatedHost canary = cluster.hosts.get(1);
+            Run first = cluster.new Run(NEW);
+            first.client.members = List.of(canary.name());
+
+            first.assertExits(ExitCode.OK).assertShown("To upgrade host1 and host3 later");
+
+            assertEquals(List.of(canary), cluster.commands);
+            assertFalse(first.client.screen.toString().contains("is the last member"), first.client.screen::toString);
+            cluster.scheduler.sleep(Duration.ofMinutes(2), "let the agents notice");
+            for (SimulatedHost host : cluster.hosts) {
+                assertEquals(
+                        Verdict.HEALTHY,
+                        host.call(api -> api.health().freshHealth())
+                                .orElseThrow()
+                                .verdict());
+                for (OperationKind kind : List.of(OperationKind.RESTART, OperationKind.DEFRAGMENT)) {
+                    cluster.fixture.submit(host, OperationRequest.of(kind));
+                    cluster.fixture.awaitIdle(host);
+                    assertEquals(
+                            OperationState.SUCCEEDED,
+                            cluster.fixture.lastOperation(host).state());
+                }
+            }
+            cluster.new Run(NEW).assertExits(ExitCode.OK).assertShown("is the last member");
+            cluster.assertRuns(NEW);
+        });
+    }
+
+    @Test
+    void upgrade_memberThatWentFirstHasLostItsBinary_stopsNoOther() {
+        onThreeHosts(cluster -> {
+            Run first = cluster.new Run(NEW);
+            first.client.members = List.of("host1");
+            first.assertExits(ExitCode.OK);
+            cluster.hosts.get(0).installVersion(OLD);
+            Run rest = cluster.new Run(NEW);
+            rest.client.members = List.of("host2", "host3");
+
+            rest.assertExits(ExitCode.FAILED).assertShown("is not running on host1, or was replaced there");
+
+            assertEquals(1, cluster.commands.size());
         });
     }
 

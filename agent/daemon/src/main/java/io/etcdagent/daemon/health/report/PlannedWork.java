@@ -17,6 +17,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
+import io.etcdagent.protocol.UnfinishedRun;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
@@ -133,6 +134,15 @@ public final class PlannedWork {
                 .flatMap(found -> view.findingsAbout(found).stream())
                 .anyMatch(finding -> finding.is(Symptom.Category.FAULT));
         return failed ? "is still marked for maintenance" : "is stopped for maintenance";
+    }
+
+    /** Warns of the hosts that a client has not got to. That blocks nothing. */
+    public static List<Concern> describeUnfinished(List<UnfinishedRun> runs) {
+        return runs.stream()
+                .filter(UnfinishedRun::needsOperator)
+                .map(run -> Concern.of(DiagnosisId.ROLLOUT_UNFINISHED, Harm.NONE, run.describe())
+                        .withSteps(run.steps()))
+                .toList();
     }
 
     /** Warns of a rollout that waits for the operator. */

@@ -20,6 +20,7 @@ public final class Warnings {
     private static final List<DiagnosisId> URGENT = List.of(
             DiagnosisId.PENDING_WORK,
             DiagnosisId.ROLLOUT_PAUSED,
+            DiagnosisId.ROLLOUT_UNFINISHED,
             DiagnosisId.PREFLIGHT,
             DiagnosisId.DATA_LOCATION,
             DiagnosisId.QUOTA_USAGE,
