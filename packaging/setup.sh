@@ -321,6 +321,8 @@ rclone_version=1.73.3
 # Prints a directory with kubeadm, kubelet and kube-apiserver. Debian packages none of them.
 kubernetes_directory() { conda_directory "kubernetes-$kubernetes_version" "kubernetes-server=$kubernetes_version"; }
 
+kubectl_directory() { conda_directory "kubectl-$kubernetes_version" "kubernetes-client=$kubernetes_version"; }
+
 # Prints a directory with rclone, which is also the tests' S3 server. Debian 12's version is too old for that.
 rclone_directory() { conda_directory "rclone-$rclone_version" "rclone=$rclone_version"; }
 

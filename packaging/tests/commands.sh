@@ -15,7 +15,7 @@ provide_etcd() { "$(etcd_directory "$1")/etcd" --version | sed -n 1p | tee versi
 provide_promtool() { "$(promtool_directory)/promtool" --version 2>&1 | sed -n 1p | tee version; }
 provide_shellcheck() { shellcheck --version | sed -n 2p | tee version; }
 provide_generator() { "$(generator_directory)/openapi-python-client" --version | tee version; }
-provide_kubernetes() { "$(kubernetes_directory)/kubelet" --version | tee version; }
+provide_kubernetes() { "$(kubectl_directory)/kubectl" version --client && "$(kubernetes_directory)/kubelet" --version | tee version; }
 provide_rclone() { "$(rclone_directory)/rclone" version | sed -n 1p | tee version; }
 
 provide_image() {

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# A host scenario with a real kube-apiserver on an etcd that systemd runs. Sourced after restore.sh, whose fixtures it uses.
+# Host scenarios with a real kube-apiserver on an etcd that systemd runs. Sourced after restore.sh, whose fixtures they use.
 # shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
 
 scenario_apiserver_follows_restore() {
@@ -26,13 +26,33 @@ scenario_apiserver_follows_restore() {
     assert on_host host1 systemctl stop kube-apiserver
 }
 
+# The nodes are only objects, so the API server runs on a host that stays up. host3 needs no reboot.
+scenario_apiserver_nodes_are_drained() {
+    local name apiserver_host=$admin_host
+    expected_down=(host1 host2)
+    assert create_operator && assert start_apiserver && assert await 120 kube_request GET /readyz >/dev/null && assert install_kubectl || return 1
+    assert for_each_host create_node && assert make_leader host1 || return 1
+    for name in host1 host2; do assert on_host "$name" touch /run/reboot-required || return 1; done
+
+    run_in_background run_runbook 'On Kubernetes nodes'
+    for name in host2 host1; do
+        await_shutdown "$name" || fail "$name has not rebooted: $(cat "$hosts_work/background.out")" || return 1
+        assert [ "$(cordoned_nodes)" = "$name" ] && assert host_boot "$name" || return 1
+    done
+    wait_for_background
+    log "$output"
+    assert [ "$exit_status" = 0 ] && assert [ -z "$(cordoned_nodes)" ] && assert output_lacks node/host3 || return 1
+    assert on_admin systemctl stop kube-apiserver
+}
+
 # --- Fixtures --------------------------------------------------------------------------------------
 
+apiserver_host=host1
 config_maps=/api/v1/namespaces/default/configmaps
 
 start_apiserver() {
     local root directory=/etc/kubernetes
-    root=$(host_root host1)
+    root=$(host_root "$apiserver_host")
     install -D "$(kubernetes_directory)/kube-apiserver" "$root/usr/local/bin/kube-apiserver" || return 1
     install -D -m 0600 -t "$root$directory" "$ca_directory"/{ca,client,client-key}.pem || return 1
     openssl genrsa -out "$root$directory/accounts.pem" 2048 2>/dev/null || return 1
@@ -42,16 +62,16 @@ start_apiserver() {
 WorkingDirectory=$directory
 TimeoutStopSec=5
 ExecStart=/usr/local/bin/kube-apiserver --etcd-servers=https://host1:2379,https://host2:2379,https://host3:2379 \\
-    --etcd-cafile=ca.pem --etcd-certfile=client.pem --etcd-keyfile=client-key.pem --advertise-address=$(host_address host1) \\
+    --etcd-cafile=ca.pem --etcd-certfile=client.pem --etcd-keyfile=client-key.pem --advertise-address=$(host_address "$apiserver_host") \\
     --service-account-key-file=accounts.pem --service-account-signing-key-file=accounts.pem --service-account-issuer=test \\
     --token-auth-file=tokens.csv --service-cluster-ip-range=10.96.0.0/24 --cert-dir=$directory
 END
-    on_host host1 sh -c 'systemctl daemon-reload && systemctl start kube-apiserver'
+    on_host "$apiserver_host" sh -c 'systemctl daemon-reload && systemctl start kube-apiserver'
 }
 
 # kube_request METHOD PATH [OPTION…]
 kube_request() {
-    on_host host1 curl -sfkN --max-time 240 -X "$1" -H 'Authorization: Bearer test-token' -H 'Content-Type: application/json' \
+    on_host "$apiserver_host" curl -sfkN --max-time 240 -X "$1" -H 'Authorization: Bearer test-token' -H 'Content-Type: application/json' \
         "${@:3}" "https://127.0.0.1:6443$2"
 }
 
@@ -65,3 +85,17 @@ list_config_maps() {
 }
 
 has_config_maps() { [ "$(list_config_maps names 2>/dev/null)" = "$1" ]; }
+
+install_kubectl() {
+    install "$(kubectl_directory)/kubectl" "$(host_root "$admin_host")/usr/local/bin/" && on_admin sh -ec 'export HOME=/root
+        kubectl config set-cluster test --server https://127.0.0.1:6443 --insecure-skip-tls-verify
+        kubectl config set-credentials test --token test-token
+        kubectl config set-context test --cluster test --user test
+        kubectl config use-context test' >/dev/null
+}
+
+create_node() {
+    kube_request POST /api/v1/nodes -d "{\"metadata\":{\"name\":\"$1\"},\"status\":{\"conditions\":[{\"type\":\"Ready\",\"status\":\"True\"}]}}" >/dev/null
+}
+
+cordoned_nodes() { kube_request GET /api/v1/nodes | json_value '*(item["metadata"]["name"] for item in document["items"] if item["spec"].get("unschedulable"))'; }

@@ -65,6 +65,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/restore.sh"
 # shellcheck source=packaging/tests/hosts/maintenance.sh
 . "$lib_directory/maintenance.sh"
+# shellcheck source=packaging/tests/hosts/patch_day.sh
+. "$lib_directory/patch_day.sh"
 # shellcheck source=packaging/tests/hosts/disturbances.sh
 . "$lib_directory/disturbances.sh"
 # shellcheck source=packaging/tests/hosts/backups.sh

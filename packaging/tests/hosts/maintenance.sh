@@ -113,7 +113,7 @@ scenario_maintenance_patch_day_from_guarded_member() {
     for name in "${cluster_hosts[@]}"; do assert on_host "$name" systemctl disable -q --now etcd-agent-guard || return 1; done
 }
 
-# Whoever finds the other at work on the same host ends there, and must not count that reboot as its own.
+# One of two runs that begin together is refused.
 scenario_maintenance_two_operators() {
     local operator name pids=()
     expected_down=("${cluster_hosts[@]}")
@@ -123,12 +123,11 @@ scenario_maintenance_two_operators() {
         pids+=($!)
     done
     assert await 400 boots_hosts_until_exited "${pids[@]}" || return 1
-    assert grep -q '3 of 3 hosts are done' "$hosts_work"/{first,second}.out || return 1
-    for operator in first second; do
-        log "$(cat "$hosts_work/$operator.out")"
-        while read -r name; do
-            assert on_host "$name" test -e "/root/$operator" </dev/null || return 1
-        done < <(grep 'hosts are done' "$hosts_work/$operator.out" | grep -o 'host[0-9]')
+    log "$(cat "$hosts_work"/{first,second}.out)"
+    operator=$(grep -l '3 of 3 hosts are done' "$hosts_work"/{first,second}.out | xargs basename -s .out)
+    assert [ "$(grep -l 'Rolling reboot, requested by' "$hosts_work"/{first,second}.out | wc -l)" = 1 ] || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert [ "$(on_host "$name" ls /root | grep -xE 'first|second')" = "$operator" ] || return 1
     done
 }
 

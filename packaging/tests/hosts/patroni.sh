@@ -32,6 +32,30 @@ scenario_patroni_keeps_running() {
         assert [ "$(sql "$primary_dsn" 'select count(*) from writes')" -ge "$rows" ] && assert for_each_host stop_patroni
 }
 
+scenario_patroni_switches_over_for_reboots() {
+    local name off_host
+    expected_down=("${cluster_hosts[@]}")
+    assert create_operator && assert for_each_host start_patroni && assert for_each_host enable_patroni && assert await 180 has_two_replicas || return 1
+    assert env --chdir="$(host_root host1)" cp -r --parents etc/patroni root/.config "$(host_root "$admin_host")" || return 1
+    assert sql "$primary_dsn" 'create table writes as select 1 as id' || return 1
+    for name in "${cluster_hosts[@]}"; do assert on_host "$name" touch /run/reboot-required || return 1; done
+
+    run_in_background run_runbook 'On Patroni hosts'
+    for _ in "${cluster_hosts[@]}"; do
+        await 250 find_host_that_is_off || fail "no further host has rebooted: $(cat "$hosts_work/background.out")" || return 1
+        assert grep -qx f <(on_admin psql -XAtq "$primary_dsn user=postgres connect_timeout=2" -c 'select pg_is_in_recovery()') || return 1
+        assert complete_reboot "$off_host" || return 1
+    done
+    wait_for_background
+    log "$output"
+    assert [ "$exit_status" = 0 ] && assert await 60 has_two_replicas && assert [ "$(sql "$primary_dsn" 'select count(*) from writes')" = 1 ] || print_patroni_logs || return 1
+    # Each switchover begins one timeline. A failover would begin another.
+    assert output_contains 'Successfully switched over' || return 1
+    assert [ "$(sql "$primary_dsn" "select ('x' || left(pg_walfile_name(pg_current_wal_lsn()), 8))::bit(32)::int - 1")" = \
+        "$(grep -c 'Successfully switched over' <<<"$output")" ] || print_patroni_logs || return 1
+    assert for_each_host stop_patroni
+}
+
 scenario_patroni_restore_running() {
     restores_keep_primary prolong_every_other_outage && assert remove_drop_ins host1 etcd.service
 }
@@ -128,6 +152,17 @@ END
     printf '%s\n' '[Unit]' Requires=etcd.service After=etcd.service '[Service]' User=postgres KillMode=process \
         'ExecStart=/usr/bin/patroni /etc/patroni/test.yml' >"$root/etc/systemd/system/patroni.service"
     on_host "$1" sh -c 'systemctl stop "postgresql@*" && systemctl daemon-reload && systemctl start patroni'
+}
+
+# Debian's own cluster would take PostgreSQL's socket at boot.
+enable_patroni() { on_host "$1" sh -c 'systemctl mask -q postgresql postgresql@ && systemctl add-wants -q multi-user.target patroni'; }
+
+# Stores the name in $off_host.
+find_host_that_is_off() {
+    for off_host in "${cluster_hosts[@]}"; do
+        ! has_exited "$(cat "$hosts_work/$off_host/nspawn")" || return 0
+    done
+    return 1
 }
 
 stop_patroni() { on_host "$1" systemctl stop patroni; }

@@ -92,6 +92,13 @@ scenario_runbook_patch_day() {
     expected_down=("${cluster_hosts[@]}")
     assert create_admin_host || return 1
     assert install_ctl_on_admin || return 1
+    assert make_leader host1 && assert on_host host2 touch /run/reboot-required || return 1
+    run_in_background run_runbook 'Patch, then reboot where required'
+    complete_reboot host2 || fail "host2 has not rebooted: $(cat "$hosts_work/background.out")" || return 1
+    wait_for_background
+    log "$output"
+    assert [ "$exit_status" = 0 ] && assert await_idle_cluster && assert verify_report host2 || return 1
+
     old_boot_ids=$(boot_ids)
     run_in_background run_runbook 'With one command'
     for_each_host complete_reboot || fail "not all hosts have rebooted: $(cat "$hosts_work/background.out")" || return 1

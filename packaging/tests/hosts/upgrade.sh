@@ -110,6 +110,23 @@ scenario_upgrade_with_command_that_fails_halfway() {
     reverts_to 3.6
 }
 
+scenario_upgrade_one_member_first() {
+    local name canary=(on_admin etcd-agentctl --host "$sudo_hosts" upgrade "$(release 3.7)" --yes --settle 0 --members)
+    assert start_from 3.6 && assert provide_archives 3.7 && assert make_leader host1 || return 1
+    expected_down=("${cluster_hosts[@]}")
+    for name in host1 host3; do assert on_host "$name" rm "$(archive 3.7)" || return 1; done
+    upgrade_fails 3 'is missing, but exists on host2' 3.7 || return 1
+
+    assert exits_with 0 "${canary[@]}" host2 -- "$installer" "$(archive 3.7)" && log "$output" && assert output_lacks 'is the last member' || return 1
+    assert [ "$(running_version host2) $(running_version host3)" = "$(release 3.7) $(release 3.6)" ] || return 1
+    shows_first_screen host1 'different etcd versions' && assert exits_with 0 ctl host1 health || return 1
+    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 && assert exits_with 0 ctl host1 defragment --cluster --yes || return 1
+    assert exits_with 0 ctl host2 backup now || return 1
+
+    assert exits_with 3 "${canary[@]}" host1,host3 -- "$installer" "$(archive 3.7)" && assert output_contains 'exists on host2' || return 1
+    assert provide_archives 3.7 && assert upgrade_to 3.7
+}
+
 # Each kill finds the upgrade at a later step. The host that is at work finishes by itself.
 scenario_upgrade_survives_killed_client() {
     local step

@@ -1,0 +1,131 @@
+# shellcheck shell=bash
+# Host scenarios for the rollouts that a client runs. Sourced after maintenance.sh, whose conventions apply. Needs three hosts.
+# shellcheck disable=SC2016,SC2034,SC2154 # scripts are expanded on the test hosts; variables are shared with test.sh
+
+# With host1 as the leader, the order is host2, host3, host1. The secret must appear nowhere.
+logged_patch=(sh -c 'echo "$MEMBER_NAME" >>/root/patched; breakpoint command' sh --token=hunter2)
+logging_hooks=(--before 'echo "before $MEMBER_NAME $MEMBER_HOST $(hostname)" >>/root/hooks; breakpoint "before-$MEMBER_NAME" # hunter2'
+    --after 'breakpoint "after-$MEMBER_NAME"; echo "after $MEMBER_NAME" >>/root/hooks')
+
+scenario_patch_day_is_shown_and_paused() {
+    local name
+    expected_down=("${cluster_hosts[@]}")
+    assert prepare_patch_day && assert set_breakpoint host2 command || return 1
+    start_patch_day "${logging_hooks[@]}" -- "${logged_patch[@]}"
+    assert await 120 is_at_breakpoint host2 || return 1
+    for name in "${cluster_hosts[@]}"; do
+        shows_first_screen "$name" 'kernel CVE' || return 1
+        assert exits_with 0 ctl "$name" rollout && log "$output" && assert output_contains '(ops)' && assert output_contains 'kernel CVE' || return 1
+        assert history_mentions "$name" 'rolling restart with sh ongoing' || return 1
+    done
+    assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes -- true && log "$output" || return 1
+    assert output_contains no-other-rollout || return 1
+
+    assert exits_with 0 ctl host3 rollout pause --reason lunch && assert clear_breakpoint host2 || return 1
+    assert await 120 job_has_printed 'was paused by' || return 1
+    assert [ "$(on_admin cat /root/hooks | xargs)" = "before host2 host2 $admin_host after host2" ] || return 1
+    assert exits_with 0 ctl host1 rollout resume && assert exits_with 0 ctl host2 rollout watch && log "$output" || return 1
+    wait_for_background && log "$output"
+    assert [ "$exit_status" = 0 ] && assert [ "$(patched_hosts)" = 'host1 host2 host3' ] || return 1
+    for name in "${cluster_hosts[@]}"; do
+        assert exits_with 1 on_host "$name" sh -c 'journalctl -u etcd-agent | grep hunter2 || grep -r hunter2 /var/lib/etcd-agent' || return 1
+    done
+    assert exits_with 0 etcdctl_with_long_timeout host1 get --prefix /etcd-agent/ && assert output_lacks hunter2
+}
+
+# The client is killed at each step of the second member's turn.
+scenario_patch_day_client_is_killed() {
+    local step target left name
+    expected_down=("${cluster_hosts[@]}")
+    for step in before-host3 stop command off after-host3; do
+        target=host3 left=host1
+        [[ $step != *-host3 ]] || target=$admin_host
+        [ "$step" != before-host3 ] || left=host3,host1
+        assert prepare_patch_day && assert set_breakpoint "$target" "$step" || return 1
+        start_patch_day --reboot "${logging_hooks[@]}" -- "${logged_patch[@]}"
+        assert complete_reboot host2 || return 1
+        [ "$step" != after-host3 ] || assert complete_reboot host3 || return 1
+        if [ "$step" = off ]; then assert await_shutdown host3; else assert await 120 is_at_breakpoint "$target"; fi || return 1
+        assert signal_job KILL . || return 1
+        [ "$step" = off ] || assert clear_breakpoint "$target" || return 1
+        [[ $step = *-host3 ]] || assert complete_reboot host3 || return 1
+        assert await_idle_cluster || return 1
+        for name in "${cluster_hosts[@]}"; do assert await 60 names_members_left "$name" "$left" || fail "$output" || return 1; done
+        shows_first_screen host2 '--after has not run for host3' || return 1
+        assert history_mentions host1 'rolling reboot after sh unfinished' || return 1
+
+        assert make_leader host1 || return 1
+        patches_all_hosts "${left/,/ }" on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 --members "$left" \
+            --reboot "${logging_hooks[@]}" -- "${logged_patch[@]}" || return 1
+        assert [ "$(patched_hosts)" = 'host1 host2 host3' ] || return 1
+        if [ "$step" != before-host3 ]; then
+            shows_first_screen host2 'Once you have run the line of --after for host3' && assert exits_with 0 ctl host2 rollout abort || return 1
+        fi
+        assert await 30 has_no_unfinished_run host3 || return 1
+    done
+}
+
+scenario_patch_day_hooks_without_command() {
+    expected_down=(host3)
+    assert prepare_patch_day || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --if-required "${logging_hooks[@]}" || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --reboot --if-required "${logging_hooks[@]}" || return 1
+    assert on_admin test ! -e /root/hooks && assert verify_report || return 1
+
+    assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --before 'exit 7' --after true && log "$output" || return 1
+    assert output_contains '--before failed for host2 with exit status 7' && assert output_contains '--after has not run for host2' || return 1
+    assert exits_with 0 ctl host1 rollout abort && assert verify_report || return 1
+
+    # The hooks must leave the input to the command.
+    assert exits_with 0 on_admin sh -c 'echo input | "$@"' sh etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 --members host3 \
+        --before cat -- sed 's/.*/<&>/' && assert output_contains '<input>' || return 1
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 --members host3 "${logging_hooks[@]}" && log "$output" || return 1
+    assert [ "$(on_admin cat /root/hooks | xargs)" = "before host3 host3 $admin_host after host3" ] && assert history_mentions host3 'rolling restart: host3'
+}
+
+scenario_patch_day_file_is_missing() {
+    local name argument restart=(on_admin env --chdir=/root etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0)
+    assert prepare_patch_day || return 1
+    for name in host1 host2; do assert on_host "$name" touch '/root/new etcd.tar' /home/ops/etcd.deb || return 1; done
+    for argument in '/root/new etcd.tar' '--file=/root/new etcd.tar' etcd.deb; do
+        assert exits_with 3 "${restart[@]}" -- true "$argument" && log "$output" && assert output_contains 'is missing, but exists on host1 and host2' || return 1
+    done
+    # What no host has, or only one that is left out, may be the command's result.
+    assert exits_with 0 "${restart[@]}" --dry-run -- true /root/result https://example.org/etcd.deb 3.6.17 || return 1
+    assert exits_with 0 "${restart[@]}" --dry-run --members host3 -- true etcd.deb || return 1
+    assert exits_with 0 "${restart[@]}" --dry-run --override same-files --reason 'only two need it' -- true etcd.deb || return 1
+
+    on_host "$admin_host" install -m 0755 /dev/stdin /root/patch <<<$'#!/bin/sh\necho "$MEMBER_NAME" >>/root/patched'
+    assert exits_with 3 "${restart[@]}" -- sh ./patch && log "$output" && assert output_contains 'exists on this machine' || return 1
+    assert exits_with 3 "${restart[@]}" -- ./patch && log "$output" && assert verify_report || return 1
+    assert on_admin env --chdir=/root sh -c "$(grep -o 'scp -p .*' <<<"$output")" || return 1
+    expected_down=("${cluster_hosts[@]}")
+    assert exits_with 0 "${restart[@]}" -- ./patch && assert [ "$(patched_hosts)" = 'host1 host2 host3' ]
+}
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+prepare_patch_day() {
+    local name
+    create_operator && for_each_host install_breakpoints && make_leader host1 || return 1
+    cp "$(host_root host1)/usr/local/bin/breakpoint" "$(host_root "$admin_host")/usr/local/bin/" || return 1
+    for name in "${cluster_hosts[@]}" "$admin_host"; do on_host "$name" rm -f /root/patched /root/hooks || return 1; done
+}
+
+start_patch_day() { start_job "$admin_host" etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 --reason 'kernel CVE' "$@"; }
+
+# Prints each host as often as it was patched.
+patched_hosts() {
+    local name
+    for name in "${cluster_hosts[@]}"; do on_host "$name" cat /root/patched 2>/dev/null; done | xargs
+}
+
+# names_members_left HOST MEMBERS
+names_members_left() {
+    local command
+    for command in health rollout; do
+        output=$(ctl "$1" "$command" 2>&1) && grep -qE "repeat the command with --members $2\$" <<<"$output" || return 1
+    done
+}
+
+has_no_unfinished_run() { ! health_mentions "$1" 'rollout abort'; }
