@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.operation.engine;
 
+import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.operation.OperationEvents;
@@ -25,9 +26,11 @@ record ResultReview(Advisor advisor, ResultCheck resultCheck, OperationSlot slot
     private static final Logger log = LoggerFactory.getLogger(ResultReview.class);
 
     List<GateView> withPlan(List<GateView> gates, Optional<String> endedOperation) {
-        List<NextStep> steps = Gate.failed(gates).isEmpty()
-                ? List.of()
-                : advisor.nextSteps(slot.pendingWork().intent(), endedOperation);
+        return withPlan(gates, slot.pendingWork().intent(), endedOperation);
+    }
+
+    private List<GateView> withPlan(List<GateView> gates, Intent intent, Optional<String> endedOperation) {
+        List<NextStep> steps = Gate.failed(gates).isEmpty() ? List.of() : advisor.nextSteps(intent, endedOperation);
         return gates.stream()
                 .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null
                         ? gate
@@ -37,16 +40,18 @@ record ResultReview(Advisor advisor, ResultCheck resultCheck, OperationSlot slot
 
     OperationResult withPlan(OperationResult result, OperationView operation) {
         Optional<String> endedOperation = Optional.of(operation.id()).filter(ignored -> !result.unfinished());
+        Intent pending = slot.pendingWork().intent();
+        // The owner of a maintenance must not be told to wait for itself.
+        Intent intent = pending == Intent.AWAIT_OWNER && operation.requestId() != null ? Intent.KEEP_STOPPED : pending;
         if (!Gate.failed(result.gates()).isEmpty()) {
             List<String> overridable = GateId.overridableNames(operation.kind());
-            return result.withGates(withPlan(result.gates(), endedOperation).stream()
+            return result.withGates(withPlan(result.gates(), intent, endedOperation).stream()
                     .map(gate -> gate.overridableOnlyIfIn(overridable))
                     .toList());
         }
         boolean failed = result.state() == OperationState.FAILED || result.state() == OperationState.REFUSED;
         return failed && result.notice().next().isEmpty()
-                ? result.withNotice(result.notice()
-                        .withNext(advisor.nextSteps(slot.pendingWork().intent(), endedOperation)))
+                ? result.withNotice(result.notice().withNext(advisor.nextSteps(intent, endedOperation)))
                 : result;
     }
 
