@@ -25,7 +25,7 @@ scenario_ansible_role() {
 
     # The play stops at the first host if the agent does not start.
     pid=$(main_pid host2 etcd-agent)
-    assert exits_with 2 run_example_play -e '{"etcd_agent_settings": {"ETCD_AGENT_NO_SUCH_SETTING": 1}}' &&
+    assert exits_with 2 run_example_play -e '{"etcd_agent_settings": {"ETCD_AGENT_VERIFY_TIMEOUT": "soon"}}' &&
         assert [ "$(main_pid host2 etcd-agent)" = "$pid" ] && assert play_changes 1 --limit host1
 }
 
