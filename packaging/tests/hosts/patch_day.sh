@@ -15,7 +15,7 @@ scenario_patch_day_is_shown_and_paused() {
     assert await 120 is_at_breakpoint host2 || return 1
     for name in "${cluster_hosts[@]}"; do
         shows_first_screen "$name" 'kernel CVE' || return 1
-        assert exits_with 0 ctl "$name" rollout && log "$output" && assert output_contains '(ops)' && assert output_contains 'kernel CVE' || return 1
+        assert exits_with 0 ctl "$name" rollout && log "$output" && assert output_contains "by ops through sudo from $admin_host" && assert output_contains 'kernel CVE' || return 1
         assert history_mentions "$name" 'rolling restart with sh ongoing' || return 1
     done
     assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes -- true && log "$output" || return 1
@@ -30,6 +30,8 @@ scenario_patch_day_is_shown_and_paused() {
     for name in "${cluster_hosts[@]}"; do
         assert exits_with 1 on_host "$name" sh -c 'journalctl -u etcd-agent | grep hunter2 || grep -r hunter2 /var/lib/etcd-agent' || return 1
     done
+    # The audit log has the progress, but not the heartbeats.
+    assert exits_with 0 on_host host1 journalctl -u etcd-agent --grep /report && assert exits_with 1 grep -vE '"members"|^-- ' <<<"$output" || return 1
     assert exits_with 0 etcdctl_with_long_timeout host1 get --prefix /etcd-agent/ && assert output_lacks hunter2
 }
 
@@ -51,7 +53,7 @@ scenario_patch_day_client_is_killed() {
         [[ $step = *-host3 ]] || assert complete_reboot host3 || return 1
         assert await_idle_cluster || return 1
         for name in "${cluster_hosts[@]}"; do assert await 60 names_members_left "$name" "$left" || fail "$output" || return 1; done
-        shows_first_screen host2 '--after has not run for host3' || return 1
+        shows_first_screen host2 '--after has not completed for host3' || return 1
         assert history_mentions host1 'rolling reboot after sh unfinished' || return 1
 
         assert make_leader host1 || return 1
@@ -59,7 +61,7 @@ scenario_patch_day_client_is_killed() {
             --reboot "${logging_hooks[@]}" -- "${logged_patch[@]}" || return 1
         assert [ "$(patched_hosts)" = 'host1 host2 host3' ] || return 1
         if [ "$step" != before-host3 ]; then
-            shows_first_screen host2 'Once you have run the line of --after for host3' && assert exits_with 0 ctl host2 rollout abort || return 1
+            shows_first_screen host2 'you have run the line of --after for host3' && assert exits_with 0 ctl host2 rollout abort || return 1
         fi
         assert await 30 has_no_unfinished_run host3 || return 1
     done
@@ -67,13 +69,15 @@ scenario_patch_day_client_is_killed() {
 
 scenario_patch_day_hooks_without_command() {
     expected_down=(host3)
-    assert prepare_patch_day || return 1
+    # The breakpoints have changed etcd's unit.
+    assert prepare_patch_day && assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 --if-required || return 1
+    assert await_idle_cluster && assert make_leader host1 && assert collect_report || return 1
     assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --if-required "${logging_hooks[@]}" || return 1
     assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --reboot --if-required "${logging_hooks[@]}" || return 1
     assert on_admin test ! -e /root/hooks && assert verify_report || return 1
 
     assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --before 'exit 7' --after true && log "$output" || return 1
-    assert output_contains '--before failed for host2 with exit status 7' && assert output_contains '--after has not run for host2' || return 1
+    assert output_contains '--before failed for host2 with exit status 7' && assert output_contains '--after has not completed for host2' || return 1
     assert exits_with 0 ctl host1 rollout abort && assert verify_report || return 1
 
     # The hooks must leave the input to the command.
@@ -91,7 +95,7 @@ scenario_patch_day_file_is_missing() {
         assert exits_with 3 "${restart[@]}" -- true "$argument" && log "$output" && assert output_contains 'is missing, but exists on host1 and host2' || return 1
     done
     # What no host has, or only one that is left out, may be the command's result.
-    assert exits_with 0 "${restart[@]}" --dry-run -- true /root/result https://example.org/etcd.deb 3.6.17 || return 1
+    assert exits_with 0 "${restart[@]}" --dry-run -- true /etc/hosts --file=/etc/passwd ../ops /root/result https://example.org/etcd.deb 3.6.17 || return 1
     assert exits_with 0 "${restart[@]}" --dry-run --members host3 -- true etcd.deb || return 1
     assert exits_with 0 "${restart[@]}" --dry-run --override same-files --reason 'only two need it' -- true etcd.deb || return 1
 
@@ -101,6 +105,51 @@ scenario_patch_day_file_is_missing() {
     assert on_admin env --chdir=/root sh -c "$(grep -o 'scp -p .*' <<<"$output")" || return 1
     expected_down=("${cluster_hosts[@]}")
     assert exits_with 0 "${restart[@]}" -- ./patch && assert [ "$(patched_hosts)" = 'host1 host2 host3' ]
+}
+
+# host1 is the first in the list, and so gets the reports until it is cut off from the other members.
+scenario_patch_day_outlasts_timer_and_partition() {
+    expected_down=("${cluster_hosts[@]}")
+    assert prepare_patch_day && assert enable_authentication && assert make_leader host3 && assert set_breakpoint "$admin_host" before-host2 || return 1
+    start_patch_day --members host2 "${logging_hooks[@]}" -- "${logged_patch[@]}"
+    assert await 120 is_at_breakpoint "$admin_host" || return 1
+    assert exits_with 3 ctl host3 defragment --cluster --yes && log "$output" && assert output_contains 'Rolling restart, requested by' || return 1
+
+    assert cut_off_from host1 host2 host3 && assert await 60 has_no_leader host1 && assert clear_breakpoint "$admin_host" || return 1
+    wait_for_background && log "$output"
+    assert [ "$exit_status" = 3 ] && assert output_lacks 'Dry run' && assert [ -z "$(patched_hosts)" ] || return 1
+    assert [ "$(on_admin tail -n 1 /root/hooks)" = 'after host2' ] && assert [ "$(rollout_state host3)" = failed ] || return 1
+    assert in_network_of host1 nft delete table inet test && assert await_idle_cluster || return 1
+
+    assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 -- "${logged_patch[@]}" || return 1
+    assert exits_with 0 etcdctl_with_long_timeout "$(leader_host)" auth disable
+}
+
+scenario_patch_day_host_is_broken() {
+    local segment restart=(on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0)
+    expected_down=(host2 host3)
+    assert prepare_patch_day && assert set_breakpoint "$admin_host" after-host2 || return 1
+    # The next member's log is damaged while it still serves.
+    start_patch_day "${logging_hooks[@]}" -- "${logged_patch[@]}"
+    assert await 120 is_at_breakpoint "$admin_host" || return 1
+    segment=$(on_host host3 sh -c 'ls "$1"/member/wal/*.wal | head -n 1' sh "$(data_directory)")
+    assert on_host host3 sh -c 'head -c 16 "$1" >/root/head && printf %016d 0 | dd of="$1" conv=notrunc status=none' sh "$segment" || return 1
+    assert clear_breakpoint "$admin_host" || return 1
+    wait_for_background && log "$output"
+    assert [ "$exit_status" = 3 ] && assert output_contains WAL && assert [ "$(patched_hosts)" = host2 ] || return 1
+    assert on_host host3 dd if=/root/head of="$segment" conv=notrunc status=none && assert await 60 names_members_left host2 host3,host1 || return 1
+    assert exits_with 0 ctl host2 rollout abort && assert await 120 exits_with 0 ctl host3 restart --dry-run && assert await_idle_cluster || return 1
+
+    # The command forgets daemon-reload.
+    assert exits_with 1 "${restart[@]}" --members host2 -- sh -c 'printf "[Service]\nEnvironment=A=1\n" >/etc/systemd/system/etcd.service.d/a.conf' || return 1
+    log "$output"
+    assert output_contains daemon-reload && assert on_host host2 sh -c 'rm /etc/systemd/system/etcd.service.d/a.conf && systemctl daemon-reload' || return 1
+    assert await_idle_cluster || return 1
+
+    # The operator stops etcd after the failure.
+    assert add_drop_in host2 etcd.service '[Unit]' StartLimitIntervalSec=0 '[Service]' Restart=no 'ExecStartPre=/usr/bin/test ! -e /run/broken' || return 1
+    assert exits_with 1 "${restart[@]}" --members host2 -- touch /run/broken && log "$output" || return 1
+    assert exits_with 0 ctl host2 stop && stays_down_until_start
 }
 
 # --- Fixtures --------------------------------------------------------------------------------------

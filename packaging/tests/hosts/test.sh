@@ -199,7 +199,7 @@ main() {
     deadline=$((SECONDS + 60 * limit))
     mapfile -t selected < <(selected_scenarios "$layout" "$version")
     ! grep -qFxf <(scenarios_needing_tools) <(printf '%s\n' "${selected[@]}") || host_packages=("${tool_image_packages[@]}")
-    [[ ${selected[*]} != *@(incident_|evidence_|cause_|guard_quorum_|rate_limit)* ]] || require nft strace
+    [[ ${selected[*]} != *@(patch_day_|incident_|evidence_|cause_|guard_quorum_|rate_limit)* ]] || require nft strace
     [[ ${selected[*]} != *@(power_cuts_|survives_full_disk)* ]] || { require mkfs.ext4 && host_disks=ext4; }
     [[ ${selected[*]} != *patroni_* ]] || host_packages+=("${patroni_packages[@]}")
     if [[ ${selected[*]} = *smoke_test_* ]]; then

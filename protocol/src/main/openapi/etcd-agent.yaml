@@ -2050,6 +2050,7 @@ components:
           items: { type: string }
         dryRun: { type: boolean, default: false, description: Only plan the rollout and check the gates. }
         subject: { type: string, maxLength: 500, description: "For a kind that a client runs: the name of the program, without arguments, or the version of an upgrade." }
+        clientHost: { type: string, maxLength: 500, description: "For such a kind, the machine on which the client runs. It is only shown." }
 
     RolloutReport:
       description: Shows that the client of a rollout is alive. It has the whole progress, or none.
@@ -2086,7 +2087,7 @@ components:
         failed: { type: boolean, description: "Whether the client has ended the run at a failure, instead of being interrupted." }
         left: { type: array, items: { type: string }, description: The members that still need their turn. }
         busy: { type: array, items: { type: string }, description: The members whose hosts are completing their turn without the client. }
-        afterPending: { type: array, items: { type: string }, description: The members for which the caller's --after has not run. }
+        afterPending: { type: array, items: { type: string }, description: The members for which the caller's --after has not completed. }
 
     RolloutChangeRequest:
       description: "Pauses, resumes or aborts the current rollout."
@@ -2137,7 +2138,7 @@ components:
           items: { $ref: "#/components/schemas/RolloutMemberView" }
         revision: { type: integer, format: int64, description: "The etcd revision of the latest change, which orders the states. 0 for a dry run." }
         subject: { type: string, description: The program or the version of a rollout that a client runs. }
-        afterPending: { type: array, items: { type: string }, description: "The IDs of the members whose turn has begun, and for which the caller's --after has not run. Absent if it has no such line." }
+        afterPending: { type: array, items: { type: string }, description: "The IDs of the members whose turn has begun, and for which the caller's --after has not completed. Absent if it has no such line." }
         earlier:
           type: array
           description: What earlier rollouts had left when this one began. This one may have done some of it since.

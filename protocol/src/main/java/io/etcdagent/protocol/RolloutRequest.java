@@ -14,6 +14,7 @@ import org.jspecify.annotations.Nullable;
  * @param dryRun whether to plan the rollout and check the gates without starting it
  * @param overrides the soft gates to override on every member. Only {@code preflight} is allowed
  * @param subject for a kind that needs a client: the name of the program, without arguments, or the version of an upgrade
+ * @param clientHost for such a kind, the machine on which the client runs, so that colleagues can find it
  */
 @Json
 @RecordBuilder
@@ -29,7 +30,8 @@ public record RolloutRequest(
         boolean dryRun,
 
         @Nullable List<String> overrides,
-        @Nullable String subject)
+        @Nullable String subject,
+        @Nullable String clientHost)
         implements RolloutRequestBuilder.With {
 
     /** Returns a request for all members with default options. */

@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * @param members the members in their currently planned order
  * @param revision the etcd revision of the latest change, which is monotonic across agents. 0 for a dry run
  * @param notice the structured form of the message
- * @param afterPending the IDs of the members whose turn has begun, and for which the caller's {@code --after} has not run. Null
+ * @param afterPending the IDs of the members whose turn has begun, and for which the caller's {@code --after} has not completed. Null
  *     if the caller has no such line
  * @param earlier what earlier rollouts had left when this one began, if anything. See {@link UnfinishedRun#findAll}
  */

@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * @param failed whether the client has ended the run at a failure, instead of being interrupted
  * @param left the members that still need their turn
  * @param busy the members whose hosts are completing their turn without the client
- * @param afterPending the members for which the caller's {@code --after} has not run
+ * @param afterPending the members for which the caller's {@code --after} has not completed
  */
 @Json
 public record UnfinishedRun(
@@ -82,9 +82,11 @@ public record UnfinishedRun(
                 .toList();
     }
 
-    /** Any upgrade counts, because one to the previous version is the way back. */
+    /** Many tasks have the same program, such as sh, so the reason counts too. Any upgrade does, since it may be the way back. */
     private boolean hasTaskOf(RolloutView rollout) {
-        return kind == rollout.kind() && (kind == RolloutKind.UPGRADE || Objects.equals(subject, rollout.subject()));
+        return kind == rollout.kind()
+                && (kind == RolloutKind.UPGRADE
+                        || (Objects.equals(subject, rollout.subject()) && reason.equals(rollout.reason())));
     }
 
     private UnfinishedRun withoutWorkOf(RolloutView later, boolean takesOver) {
@@ -121,9 +123,14 @@ public record UnfinishedRun(
 
     /** Says which run this is, and what it has left. */
     public String describe() {
-        return "The " + kind.request().describe(subject == null ? null : NextStep.sanitizeName(subject))
-                + (failed ? " has failed. " : " was interrupted. ") + describeMembers() + " Requested by " + requestedBy
-                + (reason.isEmpty() ? "." : " (" + reason + ").");
+        return "The " + describeTask() + (failed ? " has failed. " : " was interrupted. ") + describeMembers()
+                + " Requested by " + requestedBy + (reason.isEmpty() ? "." : " (" + reason + ").");
+    }
+
+    /** Returns words such as {@code rolling reboot after 'apt-get'}. */
+    public String describeTask() {
+        String quote = kind == RolloutKind.UPGRADE ? "" : "'";
+        return kind.request().describe(subject == null ? null : quote + NextStep.sanitizeName(subject) + quote);
     }
 
     /** Returns sentences such as "e1 and e3 are left." */
@@ -136,28 +143,24 @@ public record UnfinishedRun(
             sentences.add(Place.joinNames(busy) + " is still at its turn.");
         }
         if (!afterPending.isEmpty()) {
-            sentences.add("--after has not run for " + Place.joinNames(afterPending) + ".");
+            sentences.add("--after has not completed for " + Place.joinNames(afterPending) + ".");
         }
         return String.join(" ", sentences);
     }
 
     /** Returns what the operator can do. No step has the command, which is never stored. */
     public List<NextStep> steps() {
-        List<NextStep> steps = new ArrayList<>();
-        List<String> onlyAfter = without(afterPending, left);
-        if (!left.isEmpty()) {
-            steps.add(NextStep.manual("To finish it, repeat the command with --members "
-                    + left.stream().map(NextStep::sanitizeName).collect(Collectors.joining(","))));
-        }
         Call abort = Call.of(Call.Kind.ABORT_ROLLOUT);
-        steps.add(
-                onlyAfter.isEmpty()
-                        ? NextStep.here("To leave it unfinished", abort).optional()
-                        : NextStep.here(
-                                        "Once you have run the line of --after for " + Place.joinNames(onlyAfter)
-                                                + (left.isEmpty() ? "" : " too"),
-                                        abort)
-                                .optional());
-        return steps;
+        // A repetition runs both hooks for the members that are left.
+        List<String> onlyAfter = without(afterPending, left);
+        String after = "the line of --after for " + (onlyAfter.isEmpty() ? "" : Place.joinNames(onlyAfter));
+        if (left.isEmpty()) {
+            return List.of(NextStep.here("Once you have run " + after, abort).optional());
+        }
+        String repeat = "repeat the command with --members "
+                + left.stream().map(NextStep::sanitizeName).collect(Collectors.joining(","));
+        return List.of(
+                NextStep.manual(onlyAfter.isEmpty() ? "To finish it, " + repeat : "Run " + after + ", then " + repeat),
+                NextStep.here("To leave it unfinished", abort).optional());
     }
 }

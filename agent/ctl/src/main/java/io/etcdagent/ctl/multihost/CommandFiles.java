@@ -89,10 +89,10 @@ public final class CommandFiles {
             List<String> owners = select(witnesses, index, PRESENT).stream()
                     .map(agent -> agent.node().memberName())
                     .toList();
-            if (owners.isEmpty() && !isCallersFile(path)) {
+            List<Agent> lacking = select(remaining, index, MISSING);
+            if (lacking.isEmpty() || (owners.isEmpty() && !isCallersFile(path))) {
                 continue;
             }
-            List<Agent> lacking = select(remaining, index, MISSING);
             String evidence = path + " is missing, but exists on "
                     + (owners.isEmpty() ? "this machine" : Place.joinNames(owners)) + ".";
             GateView gate = new GateView(

@@ -56,6 +56,16 @@ record LocalMachine(Terminal terminal, NodeHealth node, Interruption interruptio
         }
     }
 
+    static Optional<String> findHostName() {
+        try {
+            return Optional.of(
+                    Files.readString(Path.of("/proc/sys/kernel/hostname")).strip());
+        } catch (IOException ignored) {
+            // A workstation need not run Linux.
+            return Optional.empty();
+        }
+    }
+
     /** Returns a builder for a command of the caller, with the variables that name the member. */
     static ProcessBuilder forMember(List<String> command, NodeHealth node) {
         ProcessBuilder builder = ChildProcesses.withCallerEnvironment(command);

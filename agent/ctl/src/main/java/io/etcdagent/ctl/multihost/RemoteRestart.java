@@ -21,13 +21,12 @@ import io.etcdagent.protocol.client.StdioBridge;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
@@ -70,14 +69,7 @@ final class RemoteRestart implements ClusterRestart.Login {
 
     @Override
     public boolean isOwnHost(Agent agent) {
-        try {
-            return Files.readString(Path.of("/proc/sys/kernel/hostname"))
-                    .strip()
-                    .equals(agent.node().host());
-        } catch (IOException ignored) {
-            // A workstation need not run Linux.
-            return false;
-        }
+        return LocalMachine.findHostName().equals(Optional.of(agent.node().host()));
     }
 
     /** Returns the command for the hosts that are left. An upgrade skips the members that are done by itself. */

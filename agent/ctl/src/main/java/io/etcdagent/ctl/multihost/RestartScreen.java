@@ -334,13 +334,19 @@ public final class RestartScreen implements Console {
             throws CommandException {
         List<Agent> done = restart.done();
         String count = done.size() + " of " + restart.agents().size() + " hosts are done";
-        Notice notice = Notice.of(count + (done.isEmpty() ? "." : ": " + String.join(", ", names(done)) + "."));
+        String outcome = isInterrupted() && result != ExitCode.OK ? "Interrupted. " : "";
+        Notice notice =
+                Notice.of(outcome + count + (done.isEmpty() ? "." : ": " + String.join(", ", names(done)) + "."));
         for (String name : names(restart.impaired())) {
-            notice = notice.withDetail(name + " has had its turn too, and needs no second one.");
+            notice = notice.withDetail(name + " has had its turn, and is not counted among those that are left.");
         }
-        if (!rollout.afterPending().isEmpty()) {
-            notice = notice.withDetail(
-                    "--after has not run for " + Place.joinWords(names(rollout.afterPending())) + ".");
+        for (Agent agent : rollout.afterPending()) {
+            String name = agent.node().memberName();
+            notice = notice.withDetail("--after has not completed for " + name + ".");
+            if (!restart.remaining().contains(agent)) {
+                notice =
+                        notice.withNext(NextStep.manual("Once " + name + " is healthy, run that line for it yourself"));
+            }
         }
         // Only a repeated upgrade verifies the cluster version.
         if (!restart.remaining().isEmpty() || (task.isUpgrade() && result != ExitCode.OK)) {
@@ -418,6 +424,11 @@ public final class RestartScreen implements Console {
             builder.redirectInput(new File("/dev/null"));
         }
         return builder.start().waitFor();
+    }
+
+    @Override
+    public Optional<String> hostName() {
+        return LocalMachine.findHostName();
     }
 
     @Override

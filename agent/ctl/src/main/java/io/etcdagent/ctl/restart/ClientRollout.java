@@ -82,7 +82,8 @@ public final class ClientRollout {
 
     private RolloutRequest toRequest(List<Agent> members) {
         return restart.task()
-                .toRollout(members.stream().map(ClientRollout::idOf).toList());
+                .toRollout(members.stream().map(ClientRollout::idOf).toList())
+                .withClientHost(console.hostName().orElse(null));
     }
 
     private static String idOf(Agent agent) {
@@ -153,7 +154,7 @@ public final class ClientRollout {
         }
         while (rollout.state() == RolloutState.PAUSED && !console.isInterrupted()) {
             console.sleep(RolloutReport.INTERVAL);
-            rollout = reporter.send(describe(reporter, null));
+            rollout = reporter.send(RolloutReport.heartbeat(reporter.id()));
         }
         if (!rollout.isActive()) {
             throw CommandException.failed(

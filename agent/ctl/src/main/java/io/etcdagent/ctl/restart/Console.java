@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 
 /** The caller's terminal, shell, signals and clock. */
 public interface Console {
@@ -26,6 +27,9 @@ public interface Console {
 
     /** Runs one of the caller's {@link Hooks} for a member to its end, and returns its exit status. */
     int runHook(String line, NodeHealth node) throws IOException, InterruptedException;
+
+    /** Returns the name of the caller's machine, if that is known. */
+    Optional<String> hostName();
 
     /** Returns the monotonic time since an arbitrary origin. */
     Duration elapsed();

@@ -23,7 +23,6 @@ final class RolloutReporter {
     /** How long a report may fail, as during the election after a member's turn. */
     private static final Duration RETRY_TIMEOUT = Duration.ofMinutes(1);
 
-    private final List<Agent> agents;
     private final Console console;
     private final String id;
     private final Runnable stopHeartbeats;
@@ -32,7 +31,6 @@ final class RolloutReporter {
     private volatile List<Agent> order;
 
     private RolloutReporter(List<Agent> agents, Console console, String id) {
-        this.agents = agents;
         this.console = console;
         this.id = id;
         this.order = agents;
@@ -49,9 +47,9 @@ final class RolloutReporter {
         return id;
     }
 
-    /** Asks this agent last, because its host may hang in a reboot. */
+    /** Asks this agent last, because its host may hang, as in a reboot. */
     void avoid(Agent agent) {
-        order = agents.stream().sorted(Comparator.comparing(agent::equals)).toList();
+        order = order.stream().sorted(Comparator.comparing(agent::equals)).toList();
     }
 
     /** Sends a report whose answer decides whether the run goes on. */
@@ -95,6 +93,7 @@ final class RolloutReporter {
                     throw e;
                 }
                 failure = e;
+                avoid(agent);
             }
         }
         throw Objects.requireNonNull(failure);

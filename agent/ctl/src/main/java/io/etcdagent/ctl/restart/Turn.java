@@ -6,6 +6,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.LockView.DisruptionView;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
@@ -72,6 +73,13 @@ final class Turn {
                 return Optional.empty();
             }
             result = agent.run(request);
+            if (request.dryRun() && result.state() == OperationState.REFUSED) {
+                // The operator has not asked for a dry run.
+                Notice notice = Notice.of(request.kind().displayName() + " refused. "
+                        + agent.node().memberName() + " was not stopped.");
+                return Optional.of(
+                        result.toBuilder().notice(notice).message(notice.text()).build());
+            }
             if (result.state() != OperationState.SUCCEEDED || result.skipped()) {
                 break;
             }

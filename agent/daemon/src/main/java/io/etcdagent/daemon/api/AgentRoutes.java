@@ -32,6 +32,7 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationsView;
+import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
@@ -112,10 +113,7 @@ public final class AgentRoutes {
                 changeRollout(Routes.PAUSE_ROLLOUT, RolloutState.PAUSED),
                 changeRollout(Routes.RESUME_ROLLOUT, RolloutState.RUNNING),
                 changeRollout(Routes.ABORT_ROLLOUT, RolloutState.ABORTED),
-                mutating(
-                        Method.POST,
-                        Routes.REPORT_ROLLOUT,
-                        request -> agent.rollouts().reportRollout(RequestParser.parseRolloutReport(request))),
+                slow(route(Method.POST, Routes.REPORT_ROLLOUT, Role.OPERATE, Routes.JSON, this::reportRollout)),
                 events(
                         Routes.ROLLOUT_EVENTS,
                         request -> new Response.Events<RolloutView>(agent.rollouts()::followRollout)),
@@ -294,6 +292,12 @@ public final class AgentRoutes {
         RolloutView rollout =
                 agent.rollouts().startRollout(body, idempotencyKey(request, body, body.dryRun()), request.caller());
         return accepted(rollout, Routes.rollout(rollout.id()), body.dryRun());
+    }
+
+    private Response reportRollout(Request request) throws ApiException, RequestRefusedException {
+        RolloutReport report = RequestParser.parseRolloutReport(request);
+        Response.Document response = document(200, agent.rollouts().reportRollout(report));
+        return report.equals(RolloutReport.heartbeat(report.rollout())) ? response.asHeartbeat() : response;
     }
 
     private Response startBackup(Request request) throws ApiException, RequestRefusedException {

@@ -22,6 +22,7 @@ import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
@@ -114,10 +115,11 @@ final class RequestParser {
         List<String> members = rollout.members();
         require(members == null || !members.isEmpty(), "\"members\" must not be empty. Omit it to select all voters.");
         RolloutKind kind = rollout.kind();
-        require(
-                rollout.subject() == null
-                        || (kind != null && kind.needsClient() && FieldRules.isReason(rollout.subject())),
-                "\"subject\" must be one line, and is only for a rollout that the caller runs.");
+        for (String field : Arrays.asList(rollout.subject(), rollout.clientHost())) {
+            require(
+                    field == null || (kind != null && kind.needsClient() && FieldRules.isReason(field)),
+                    "\"subject\" and \"clientHost\" must each be one line, and are only for a rollout that the caller runs.");
+        }
         return rollout;
     }
 

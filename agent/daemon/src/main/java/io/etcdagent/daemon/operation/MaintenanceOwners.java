@@ -46,17 +46,17 @@ public final class MaintenanceOwners {
         };
     }
 
-    public boolean isConnected(String requestId) {
-        return connections.containsValue(requestId);
-    }
-
     /** Returns whether the client that has requested this operation is still at work on the stopped member. */
     public Presence presenceOf(OperationCheckpoint checkpoint) {
         String requestId = checkpoint.requestId();
-        if (requestId == null || checkpoint.storedState() != MemberState.STOPPED_FOR_COMMAND) {
-            return Presence.GONE;
-        }
-        if (isConnected(requestId)) {
+        return requestId == null || checkpoint.storedState() != MemberState.STOPPED_FOR_COMMAND
+                ? Presence.GONE
+                : presenceOf(requestId);
+    }
+
+    /** Returns whether the client of this request lives. */
+    public Presence presenceOf(String requestId) {
+        if (connections.containsValue(requestId)) {
             return Presence.ALIVE;
         }
         return reconnectDeadline.isExpired() || requestId.equals(lastGone) ? Presence.GONE : Presence.UNKNOWN;

@@ -81,7 +81,10 @@ final class ClientProgress {
         }
         return rollout.end(
                 state,
-                Notice.of(rollout.title() + (state == RolloutState.FAILED ? " failed." : " was interrupted.")),
+                Notice.of(rollout.title()
+                        + (state == RolloutState.FAILED
+                                ? " failed. Its client has shown the cause."
+                                : " was interrupted.")),
                 now);
     }
 

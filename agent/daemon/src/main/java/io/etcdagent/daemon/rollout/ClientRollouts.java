@@ -10,6 +10,7 @@ import io.etcdagent.daemon.etcd.model.LeaseId;
 import io.etcdagent.daemon.host.time.Poller;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.MaintenanceOwners;
+import io.etcdagent.daemon.operation.MaintenanceOwners.Presence;
 import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.protocol.RequestOutcome;
@@ -142,14 +143,14 @@ final class ClientRollouts {
 
     private TurnResult judgeTurn(String rolloutId) {
         // The operations are read last, so that they are complete if the turn is over.
-        boolean ongoing = owners.isConnected(rolloutId)
-                || operations.requests().stream()
-                        .anyMatch(request ->
-                                request.id().equals(rolloutId) && request.outcome() == RequestOutcome.ONGOING);
+        Presence owner = owners.presenceOf(rolloutId);
+        boolean open = operations.requests().stream()
+                .anyMatch(request -> request.id().equals(rolloutId) && request.outcome() == RequestOutcome.ONGOING);
         return TurnResult.of(
                 operations.list().stream()
                         .filter(operation -> rolloutId.equals(operation.requestId()))
                         .toList(),
-                ongoing);
+                owner,
+                open);
     }
 }

@@ -286,7 +286,7 @@ public record Rollout(
         Optional<UnfinishedRun> own =
                 unfinished.stream().filter(run -> run.id().equals(id())).findFirst();
         if (target == RolloutState.ABORTED && !unfinished.isEmpty()) {
-            return (own.isPresent() ? abort(requestedBy, reason, now) : this).withEarlier(List.of());
+            return (own.isPresent() ? abort(requestedBy, reason, now) : this).withoutEarlier(unfinished, requestedBy);
         }
         if (view.state() == target) {
             return this;
@@ -314,6 +314,15 @@ public record Rollout(
             case PLANNED, SUCCEEDED, FAILED, INTERRUPTED ->
                 throw new IllegalArgumentException("Invalid target state: " + target);
         };
+    }
+
+    private Rollout withoutEarlier(List<UnfinishedRun> unfinished, String requestedBy) {
+        Stream<String> notes = unfinished.stream()
+                .filter(run -> !run.id().equals(id()))
+                .map(run -> "The unfinished " + run.describeTask() + " was aborted by " + requestedBy + ".");
+        return withView(view.toBuilder()
+                .earlier(null)
+                .notes(Stream.concat(view.notes().stream(), notes).toList()));
     }
 
     private Rollout abort(String requestedBy, String reason, String now) {

@@ -243,7 +243,9 @@ final class RolloutPlanner {
         RolloutView view = RolloutView.builder(
                         id,
                         kind,
-                        node.qualifyRequester(requestedBy),
+                        request.clientHost() == null
+                                ? node.qualifyRequester(requestedBy)
+                                : requestedBy + " from " + request.clientHost(),
                         time.now().truncatedTo(ChronoUnit.SECONDS).toString())
                 .notice(Notice.of(kind.displayName() + " is running."))
                 .reason(Objects.requireNonNullElse(request.reason(), "").strip())

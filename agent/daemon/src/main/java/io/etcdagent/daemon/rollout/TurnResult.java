@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.rollout;
 
+import io.etcdagent.daemon.operation.MaintenanceOwners.Presence;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationState;
@@ -19,13 +20,22 @@ record TurnResult(RolloutMemberState state, String message) {
      * start also ends a maintenance, but says nothing about the command. Performs no I/O.
      *
      * @param operations those with the rollout's ID, latest first
-     * @param ongoing whether the client's process on this host is alive, or the member is still stopped for it
+     * @param owner the client's process on this host
+     * @param open whether one of the operations still runs, or the member is still stopped for them
      */
-    static TurnResult of(List<OperationView> operations, boolean ongoing) {
-        if (ongoing || operations.isEmpty()) {
-            return new TurnResult(ongoing ? RolloutMemberState.RUNNING : RolloutMemberState.PENDING, "");
+    static TurnResult of(List<OperationView> operations, Presence owner, boolean open) {
+        if (owner == Presence.ALIVE || operations.isEmpty()) {
+            return new TurnResult(
+                    owner == Presence.ALIVE ? RolloutMemberState.RUNNING : RolloutMemberState.PENDING, "");
         }
         OperationView last = operations.get(0);
+        // A member that is stopped for a command whose process has gone waits for an operator, and so is left.
+        if (open
+                && (owner == Presence.UNKNOWN
+                        || last.state() == OperationState.RUNNING
+                        || last.kind() == OperationKind.STOP_FOR_REBOOT)) {
+            return new TurnResult(RolloutMemberState.RUNNING, "");
+        }
         boolean meantToReboot = operations.stream()
                 .anyMatch(operation -> operation.kind() == OperationKind.STOP_FOR_REBOOT && !operation.skipped());
         boolean isLastStep = meantToReboot

@@ -15,6 +15,7 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.RequestOutcome;
 import io.etcdagent.protocol.RolloutChangeRequest;
@@ -79,6 +80,7 @@ class PatchDaySimulationTest {
 
         private final Set<String> drained = new TreeSet<>();
         private List<String> command = PATCH;
+        private String reason = "kernel";
         private boolean reboot;
         private Hooks hooks = DRAIN;
         private boolean faulty;
@@ -97,7 +99,7 @@ class PatchDaySimulationTest {
         SimulatedRestartClient start(List<String> members) {
             OperationRequest options = OperationRequest.of(OperationKind.RESTART)
                     .withRequestId("request-" + clients.size())
-                    .withReason("kernel");
+                    .withReason(reason);
             SimulatedRestartClient client =
                     new SimulatedRestartClient(scheduler, hosts, new RestartTask(options, command, reboot), this);
             client.members = members;
@@ -372,8 +374,8 @@ class PatchDaySimulationTest {
             assertEquals(left, day.advisedMembers().size());
             String warning = day.warnings().get(0).message();
             assertTrue(
-                    warning.contains(
-                            "--after has not run for " + day.drained.iterator().next()),
+                    warning.contains("--after has not completed for "
+                            + day.drained.iterator().next()),
                     warning);
         });
     }
@@ -386,8 +388,10 @@ class PatchDaySimulationTest {
                 return true;
             };
 
-            day.complete(ExitCode.REFUSED, List.of("host2"));
+            String screen =
+                    day.complete(ExitCode.REFUSED, List.of("host2")).screen.toString();
 
+            assertTrue(screen.contains("Restart refused. host2 was not stopped."), screen);
             assertEquals(List.of("drain host2", "uncordon host2"), day.events);
             day.awaitQuiet();
             assertEquals(List.of(), day.warnings());
@@ -450,12 +454,39 @@ class PatchDaySimulationTest {
             assertEquals(RolloutState.SUCCEEDED, day.rollout(day.hosts.get(0)).state());
             day.command = List.of("renew-certificates");
             day.complete(ExitCode.OK, List.of());
+            day.command = PATCH;
+            day.reason = "another patch";
+            day.complete(ExitCode.OK, List.of());
             day.awaitQuiet();
             assertEquals(left, day.advisedMembers());
 
-            day.change(RolloutState.ABORTED);
+            assertEquals(
+                    List.of("The unfinished rolling restart with 'patch' was aborted by colleague on host1."),
+                    day.change(RolloutState.ABORTED).notes());
             day.awaitQuiet();
             assertEquals(List.of(), day.warnings());
+        });
+    }
+
+    @Test
+    void command_breaksStart_leavesMemberAmongThoseLeftAndAdvisesNoWaiting() {
+        onThreeHosts(day -> {
+            SimulatedHost host = day.hosts.get(1);
+            day.listener = event -> {
+                if (event.startsWith("patch")) {
+                    host.changeSettings(settings -> settings.withQuota(1));
+                }
+                return true;
+            };
+
+            day.complete(ExitCode.FAILED, List.of(host.name()));
+
+            day.fixture.settle();
+            assertEquals(Set.of(host.name()), day.advisedMembers());
+            assertEquals("op from workstation", day.rollout(day.hosts.get(0)).requestedBy());
+            OperationView start = day.fixture.lastOperation(host);
+            assertEquals(OperationKind.START, start.kind());
+            assertFalse(start.toString().contains("Wait for"), start::toString);
         });
     }
 

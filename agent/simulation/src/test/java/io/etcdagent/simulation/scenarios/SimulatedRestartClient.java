@@ -352,6 +352,11 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
         }
 
         @Override
+        public Optional<String> hostName() {
+            return Optional.of("workstation");
+        }
+
+        @Override
         public Duration elapsed() {
             return Duration.ofNanos(scheduler.nanos());
         }

@@ -10,15 +10,24 @@ public sealed interface Response {
 
     String mediaType();
 
-    /** A response with a complete body. */
-    record Document(int status, String mediaType, String body, Map<String, String> headers) implements Response {
+    /**
+     * A response with a complete body.
+     *
+     * @param heartbeat whether the request has only shown that its caller is alive, and so is left out of the audit log
+     */
+    record Document(int status, String mediaType, String body, Map<String, String> headers, boolean heartbeat)
+            implements Response {
 
         public Document(int status, String mediaType, String body) {
-            this(status, mediaType, body, Map.of());
+            this(status, mediaType, body, Map.of(), /* heartbeat= */ false);
         }
 
         public Document withHeader(String header, String value) {
-            return new Document(status, mediaType, body, Map.of(header, value));
+            return new Document(status, mediaType, body, Map.of(header, value), heartbeat);
+        }
+
+        public Document asHeartbeat() {
+            return new Document(status, mediaType, body, headers, /* heartbeat= */ true);
         }
     }
 

@@ -166,7 +166,7 @@ public final class Router {
 
     /** Writes the audit line for a mutating or denied request, before the response is returned for sending. */
     private Response.Document auditIfRequired(Request request, Response.Document response) {
-        boolean readOnly = Method.GET.matches(request.method());
+        boolean readOnly = Method.GET.matches(request.method()) || response.heartbeat();
         if (!readOnly || response.status() == ProblemType.FORBIDDEN.status()) {
             audit.record(request, response);
         }
