@@ -58,7 +58,7 @@ scenario_patch_day_client_is_killed() {
 
         assert make_leader host1 || return 1
         patches_all_hosts "${left/,/ }" on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 --members "$left" \
-            --reboot "${logging_hooks[@]}" -- "${logged_patch[@]}" || return 1
+            --reason 'kernel CVE' --reboot "${logging_hooks[@]}" -- "${logged_patch[@]}" || return 1
         assert [ "$(patched_hosts)" = 'host1 host2 host3' ] || return 1
         if [ "$step" != before-host3 ]; then
             shows_first_screen host2 'you have run the line of --after for host3' && assert exits_with 0 ctl host2 rollout abort || return 1
