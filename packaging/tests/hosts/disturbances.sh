@@ -19,7 +19,7 @@ scenario_disturbance_service_is_gone() {
     assert [ "$exit_status" = 1 ] || return 1
     assert output_contains 'neighbor.service ran on host2 before' || return 1
     assert output_contains 'host2 has had its turn' || return 1
-    assert output_contains 'ssh://ops@host1,ssh://ops@host3' || return 1
+    assert output_contains '--members host1,host3' || return 1
     for name in host1 host3; do assert on_host "$name" systemctl -q is-active neighbor || return 1; done
 
     # The command breaks the service, which then fails some seconds after each start.
@@ -141,9 +141,9 @@ scenario_disturbance_page_is_damaged() {
 
     assert exits_with 1 ctl host2 prefixes || return 1
     log "$output"
-    assert output_contains 'db check' || return 1
-    expected_status=1 run_printed_step host2 'db check' || return 1
     assert output_contains 'mismatched ID' || return 1
+    expected_status=5 run_printed_step host2 health || return 1
+    assert output_contains 'The database of host2 is damaged' || return 1
     assert exits_with 0 ctl host2 keys /cold || return 1
     assert exits_with 3 ctl host2 defragment || return 1
     log "$output"

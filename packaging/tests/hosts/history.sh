@@ -43,7 +43,7 @@ scenario_history_of_a_week() {
 
     history_is "$admin_host" --host "$ssh_hosts" <<'END' || return 1
 rolling restart: host3, host2, host1 (CHG-1)
-reboot after patch: host2, host3, host1 (CHG-2)
+rolling reboot after patch: host2, host3, host1 (CHG-2)
 member-down: host1 etcd on host1 has recently exited: killed by a signal.
 defragmentation: host1
 member-down: host1 host1 is down because its data was rolled back.
@@ -53,7 +53,7 @@ restore of BACKUP (CHG-3)
 END
     history_is host1 <<'END' || return 1
 rolling restart: host3, host2, host1 (CHG-1)
-reboot after patch: host1 (CHG-2)
+rolling reboot after patch: host2, host3, host1 (CHG-2)
 member-down: host1 etcd on host1 has recently exited: killed by a signal.
 defragmentation: host1
 member-down: host1 host1 is down because its data was rolled back.

@@ -127,7 +127,7 @@ scenario_patch_day_outlasts_timer_and_partition() {
 
 scenario_patch_day_host_is_broken() {
     local segment restart=(on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0)
-    expected_down=(host2 host3)
+    expected_down=(host2)
     assert prepare_patch_day && assert set_breakpoint "$admin_host" after-host2 || return 1
     # The next member's log is damaged while it still serves.
     start_patch_day "${logging_hooks[@]}" -- "${logged_patch[@]}"
@@ -136,7 +136,7 @@ scenario_patch_day_host_is_broken() {
     assert on_host host3 sh -c 'head -c 16 "$1" >/root/head && printf %016d 0 | dd of="$1" conv=notrunc status=none' sh "$segment" || return 1
     assert clear_breakpoint "$admin_host" || return 1
     wait_for_background && log "$output"
-    assert [ "$exit_status" = 3 ] && assert output_contains WAL && assert [ "$(patched_hosts)" = host2 ] || return 1
+    assert [ "$exit_status" = 3 ] && assert output_contains member/wal && assert [ "$(patched_hosts)" = host2 ] || return 1
     assert on_host host3 dd if=/root/head of="$segment" conv=notrunc status=none && assert await 60 names_members_left host2 host3,host1 || return 1
     assert exits_with 0 ctl host2 rollout abort && assert await 120 exits_with 0 ctl host3 restart --dry-run && assert await_idle_cluster || return 1
 

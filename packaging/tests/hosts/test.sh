@@ -154,6 +154,7 @@ print_host_state() {
         log "    === $name"
         on_host "$name" systemctl status etcd etcd-agent etcd-agent-rescue.timer --no-pager -n 0 2>&1 | grep -E '●|Active|Status' >&2
         on_host "$name" journalctl --no-pager -o short-precise -n 15 -u etcd-agent | cut -c1-240 >&2
+        on_host "$name" journalctl --no-pager -o cat -u etcd | grep -m 1 -A 40 '^panic' | cut -c1-240 >&2
         [ "$layout" != kubeadm ] || on_host "$name" sh -c 'tail -n 5 /var/log/pods/kube-system_etcd-*/etcd/*.log' | cut -c1-240 >&2
     done
 }
