@@ -141,9 +141,9 @@ scenario_patch_day_host_is_broken() {
     assert exits_with 0 ctl host2 rollout abort && assert await 120 exits_with 0 ctl host3 restart --dry-run && assert await_idle_cluster || return 1
 
     # The command forgets daemon-reload.
-    assert exits_with 1 "${restart[@]}" --members host2 -- sh -c 'printf "[Service]\nEnvironment=A=1\n" >/etc/systemd/system/etcd.service.d/a.conf' || return 1
+    assert exits_with 1 "${restart[@]}" --members host2 -- sh -c 'printf "[Service]\nEnvironment=A=1\n" >/run/systemd/system/etcd.service.d/a.conf' || return 1
     log "$output"
-    assert output_contains daemon-reload && assert on_host host2 sh -c 'rm /etc/systemd/system/etcd.service.d/a.conf && systemctl daemon-reload' || return 1
+    assert output_contains daemon-reload && assert on_host host2 sh -c 'rm /run/systemd/system/etcd.service.d/a.conf && systemctl daemon-reload' || return 1
     assert await_idle_cluster || return 1
 
     # The operator stops etcd after the failure.

@@ -23,7 +23,6 @@ import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
-import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -32,27 +31,18 @@ import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.text.Color;
-import java.io.File;
 import java.io.IOException;
-import java.time.Duration;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
-import java.util.TreeMap;
-import java.util.TreeSet;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
 /** Checks and confirms a restart with a command or a reboot, and connects its procedure to the terminal and the hosts. */
-public final class RestartScreen implements Console {
+public final class RestartScreen {
 
     /** The option that selects some of the listed hosts by their members. */
     public static final String MEMBERS = "--members";
@@ -60,11 +50,13 @@ public final class RestartScreen implements Console {
     private final EtcdAgentCtl ctl;
     private final RestartTask task;
     private final Interruption interruption;
+    private final Console console;
 
     public RestartScreen(EtcdAgentCtl ctl, RestartTask task) {
         this.ctl = ctl;
         this.task = task;
         this.interruption = ctl.delayExit();
+        this.console = new TerminalConsole(ctl, task, interruption);
         // systemd starts nothing during a shutdown, and another host starts its member by itself.
         interruption.exitOnShutdown(this::reportShutdown);
     }
@@ -87,7 +79,7 @@ public final class RestartScreen implements Console {
         if (task.options().dryRun()) {
             return new OperationRunner(ctl).run(task.dryRun());
         }
-        ClusterRestart restart = new ClusterRestart(task, agents, remote, this);
+        ClusterRestart restart = new ClusterRestart(task, agents, remote, console);
         if (asks && restart.check().isEmpty()) {
             return ExitCode.REFUSED;
         }
@@ -99,7 +91,7 @@ public final class RestartScreen implements Console {
         }
         ConnectedAgent agent = agents.get(0);
         if (agent.host().ssh().isEmpty()) {
-            return new MemberRestart(task, agent, new LocalMachine(ctl.terminal(), agent.node(), interruption), this)
+            return new MemberRestart(task, agent, new LocalMachine(ctl.terminal(), agent.node(), interruption), console)
                     .run();
         }
         try {
@@ -124,27 +116,27 @@ public final class RestartScreen implements Console {
         List<ConnectedAgent> listed = connect(survey);
         List<ConnectedAgent> agents = members == null ? listed : select(listed, members);
         RemoteRestart remote = new RemoteRestart(ctl, task, agents, interruption);
-        showProgress("Checking " + Place.joinWords(names(agents)) + ".");
+        console.showProgress("Checking " + Place.joinWords(names(agents)) + ".");
         remote.checkHosts();
-        ClusterRestart restart = new ClusterRestart(task, agents, remote, this);
-        ClientRollout rollout = new ClientRollout(restart, listed, hooks, this);
+        ClusterRestart restart = new ClusterRestart(task, agents, remote, console);
+        ClientRollout rollout = new ClientRollout(restart, listed, hooks, console);
         Optional<List<OperationView>> checks = rollout.check();
         if (checks.isEmpty() || lacksFiles(remote, restart.remaining(), listed)) {
             return ExitCode.REFUSED;
         }
         survey.findUnlisted()
-                .forEach(member -> showProgress(
+                .forEach(member -> console.showProgress(
                         NextStep.sanitizeName(member.name()) + " is left out, because --host does not list it."));
         listed.stream()
                 .filter(agent -> !agents.contains(agent))
-                .forEach(agent -> showProgress(
+                .forEach(agent -> console.showProgress(
                         agent.node().memberName() + " is left out, because " + MEMBERS + " does not name it."));
-        ClusterUpgrade.findPrecautions(checks.get()).ifPresent(this::showProgress);
+        ClusterUpgrade.findPrecautions(checks.get()).ifPresent(console::showProgress);
         List<Agent> order = restart.order();
         if (task.reboot()
                 && order.stream().anyMatch(remote::isOwnHost)
                 && (order.size() > 1 || hooks.after() != null)) {
-            showProgress("This host goes last, because its reboot ends this command."
+            console.showProgress("This host goes last, because its reboot ends this command."
                     + (hooks.after() == null ? "" : " --after cannot run for it."));
         }
         if (task.options().dryRun()) {
@@ -181,7 +173,7 @@ public final class RestartScreen implements Console {
             throws IOException, InterruptedException {
         Map<Agent, List<GateView>> missing = remote.findMissingFiles(remaining, listed);
         if (!missing.isEmpty()) {
-            showRefusal(missing);
+            console.showRefusal(missing);
         }
         return !missing.isEmpty();
     }
@@ -225,7 +217,7 @@ public final class RestartScreen implements Console {
     private void reportShutdown() {
         Notice notice = Notice.of("This host is shutting down.")
                 .withNext(NextStep.findCause().withPurpose("After the boot"));
-        NoticeLayout.format(notice, Color.PLAIN).forEach(this::showProgress);
+        NoticeLayout.format(notice, Color.PLAIN).forEach(console::showProgress);
     }
 
     private void requireUsable(AgentHost host) throws CommandException {
@@ -300,28 +292,10 @@ public final class RestartScreen implements Console {
         return ExitCode.OK;
     }
 
-    /** Shows each finding once, with the hosts that have it, and with the steps for one of them. */
-    @Override
-    public void showRefusal(Map<Agent, List<GateView>> failedGates) {
-        Map<String, GateView> findings = new TreeMap<>();
-        Map<String, Set<String>> hosts = new HashMap<>();
-        failedGates.forEach((agent, gates) -> {
-            for (GateView gate : ctl.steps(ConnectedAgent.hostOf(agent)).applyToGates(GateView.rootCauses(gates))) {
-                String key = gate.name() + " " + gate.evidence();
-                Set<String> names = hosts.computeIfAbsent(key, ignored -> new TreeSet<>());
-                names.add(agent.node().memberName());
-                findings.put(key, gate.withEvidence(String.join(", ", names) + ": " + gate.evidence()));
-            }
-        });
-        List<GateView> gates = List.copyOf(findings.values());
-        Notice notice = Notice.of(task.name() + " refused. Nothing was stopped.");
-        ctl.report(new Failure(ExitCode.REFUSED, ctl.withRetryStep(notice, gates), gates, null));
-    }
-
     private boolean confirm(List<Agent> order) throws IOException {
         interruption.setDelaysExit(false);
         try {
-            return !isInterrupted()
+            return !console.isInterrupted()
                     && ctl.terminal()
                             .confirm(Text.question(
                                     task.name(), names(order), task.options().ifRequired()));
@@ -334,7 +308,7 @@ public final class RestartScreen implements Console {
             throws CommandException {
         List<Agent> done = restart.done();
         String count = done.size() + " of " + restart.agents().size() + " hosts are done";
-        String outcome = isInterrupted() && result != ExitCode.OK ? "Interrupted. " : "";
+        String outcome = console.isInterrupted() && result != ExitCode.OK ? "Interrupted. " : "";
         Notice notice =
                 Notice.of(outcome + count + (done.isEmpty() ? "." : ": " + String.join(", ", names(done)) + "."));
         for (String name : names(restart.impaired())) {
@@ -353,7 +327,7 @@ public final class RestartScreen implements Console {
             notice = notice.withNext(remote.stepToContinue(restart.remaining()));
         }
         NoticeLayout.format(notice, result == ExitCode.OK ? Color.GREEN : Color.YELLOW)
-                .forEach(this::showProgress);
+                .forEach(console::showProgress);
         ctl.json().setSummary(notice);
     }
 
@@ -383,56 +357,5 @@ public final class RestartScreen implements Console {
 
     private static List<String> names(List<? extends Agent> agents) {
         return agents.stream().map(agent -> agent.node().memberName()).toList();
-    }
-
-    @Override
-    public void showProgress(String message) {
-        ctl.terminal().printError(message);
-    }
-
-    @Override
-    public boolean isInterrupted() {
-        return interruption.isRequested();
-    }
-
-    @Override
-    public void sleep(Duration duration) throws InterruptedException {
-        interruption.sleep(duration);
-    }
-
-    @Override
-    public Runnable repeat(Duration interval, Runnable action) {
-        ScheduledExecutorService executor = Executors.newSingleThreadScheduledExecutor(work -> {
-            Thread thread = new Thread(work, "heartbeat");
-            thread.setDaemon(true);
-            return thread;
-        });
-        Future<?> repetition = executor.scheduleWithFixedDelay(
-                action, interval.toMillis(), interval.toMillis(), TimeUnit.MILLISECONDS);
-        return () -> {
-            repetition.cancel(/* mayInterruptIfRunning= */ false);
-            executor.shutdown();
-        };
-    }
-
-    /** Like the caller's command, a hook has no timeout, and is not killed halfway. */
-    @Override
-    public int runHook(String line, NodeHealth node) throws IOException, InterruptedException {
-        ProcessBuilder builder = ctl.terminal().attach(LocalMachine.forMember(List.of("/bin/sh", "-c", line), node));
-        if (ctl.terminal().pipedInput().isPresent()) {
-            // That input is for the command on the hosts.
-            builder.redirectInput(new File("/dev/null"));
-        }
-        return builder.start().waitFor();
-    }
-
-    @Override
-    public Optional<String> hostName() {
-        return LocalMachine.findHostName();
-    }
-
-    @Override
-    public Duration elapsed() {
-        return Duration.ofNanos(System.nanoTime());
     }
 }
