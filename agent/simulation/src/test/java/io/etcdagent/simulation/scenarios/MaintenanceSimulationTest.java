@@ -188,7 +188,9 @@ class MaintenanceSimulationTest {
                     .flatMap(report -> report.next().stream().limit(1))
                     .anyMatch(step -> step.is(Operate.START));
             boolean spared = hosts.size() >= 3 && !faulty;
-            assertFalse(!faulty && advised, asked.name() + " advises a start during the command");
+            // In a cluster of two, the quorum needs the stopped member, and the other host cannot learn of its owner.
+            boolean knowsOwner = asked == patched || hosts.size() >= 3;
+            assertFalse(!faulty && knowsOwner && advised, asked.name() + " advises a start during the command");
             if (advised || spared) {
                 shell.run(patched, "etcd-agentctl start");
             }
