@@ -59,6 +59,10 @@ import java.util.stream.Stream;
  */
 final class DisasterSchedule {
 
+    /** The rollouts that the agents run. A client runs the others, as in the upgrade of a schedule. */
+    private static final List<RolloutKind> ROLLOUT_KINDS =
+            Stream.of(RolloutKind.values()).filter(kind -> !kind.needsClient()).toList();
+
     /** All operations but those of a restore, which {@link ClusterRebuildSimulationTest} runs. */
     static final List<OperationKind> OPERATION_KINDS = List.copyOf(EnumSet.complementOf(EnumSet.of(
             OperationKind.RESTORE,
@@ -161,7 +165,7 @@ final class DisasterSchedule {
     static Stream<String> operationNames() {
         return Stream.concat(
                 OPERATION_KINDS.stream().map(OperationKind::wireName),
-                Stream.of(RolloutKind.values()).map(DisasterSchedule::name));
+                ROLLOUT_KINDS.stream().map(DisasterSchedule::name));
     }
 
     private void run(Optional<String> firstOperation) {
@@ -194,7 +198,7 @@ final class DisasterSchedule {
         OPERATION_KINDS.stream()
                 .filter(kind -> kind.wireName().equals(operation))
                 .forEach(kind -> startOperation(randomHost(), kind));
-        Stream.of(RolloutKind.values())
+        ROLLOUT_KINDS.stream()
                 .filter(kind -> name(kind).equals(operation))
                 .forEach(kind -> startRollout(randomHost(), kind));
         scheduler.sleep(Duration.ofMinutes(3), "let the operation finish");
@@ -308,7 +312,7 @@ final class DisasterSchedule {
     private void startRandomCommand() {
         SimulatedHost host = randomHost();
         switch (random.nextInt(26)) {
-            case 0, 6, 7 -> startRollout(host, pick(List.of(RolloutKind.values())));
+            case 0, 6, 7 -> startRollout(host, pick(ROLLOUT_KINDS));
             case 8 -> startOperation(host, OperationKind.STOP_FOR_UPGRADE);
             case 1 -> randomVictim().cancel();
             case 2 -> runAsync(host, "etcd-agentctl backup now");
