@@ -10,10 +10,12 @@ import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
+import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.simulation.etcd.AcknowledgedWrite;
@@ -248,6 +250,11 @@ class HarmfulChangeSimulationTest {
         host.unit().onAgentStart(host::setForceNewCluster);
 
         assertEquals(OperationState.FAILED, run(fixture, host, OperationKind.RESTART));
+        // The comparison would fail the restart too, but only after the member has counted as healthy.
+        OperationView restart = fixture.lastOperation(host);
+        assertTrue(
+                restart.gates().stream().anyMatch(gate -> gate.is(GateId.SAME_MEMBERS) && !gate.passed()),
+                restart::toString);
     }
 
     @Test
