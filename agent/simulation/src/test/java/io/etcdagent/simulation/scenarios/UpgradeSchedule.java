@@ -10,6 +10,8 @@ import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.protocol.GuardRequest.Job;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.RolloutState;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.simulation.host.SimulatedGuard;
 import io.etcdagent.simulation.host.SimulatedHost;
 import io.etcdagent.simulation.kernel.Scheduler;
@@ -97,12 +99,24 @@ final class UpgradeSchedule {
         }
         repair();
         fixture.settle();
+        abortPausedRollout();
         if (random.nextInt(3) == 0 && revert()) {
             return;
         }
         cluster.new Run(target).assertExits(ExitCode.OK);
         cluster.assertRuns(target);
         statistics.record("end: upgraded");
+    }
+
+    /** A defragmentation that a fault has paused refuses the upgrade, which then advises this. */
+    private void abortPausedRollout() {
+        SimulatedHost host = cluster.hosts.get(0);
+        Optional<RolloutView> active =
+                host.agent().flatMap(agent -> agent.rollouts().active());
+        if (active.filter(rollout -> rollout.state() == RolloutState.PAUSED).isPresent()) {
+            host.send("abort", agent -> agent.rollouts().abortActive("op", ""));
+            fixture.settle();
+        }
     }
 
     /** Returns false if it is too late for that, in which case nothing may be stopped. */
