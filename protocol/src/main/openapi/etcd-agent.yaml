@@ -2063,7 +2063,7 @@ components:
           type: array
           description: The state of each member. A member becomes running only while the rollout is.
           items: { $ref: "#/components/schemas/MemberReport" }
-        afterPending: { type: array, items: { type: string }, description: See RolloutView. Ignored without members. }
+        pendingAfterHooks: { type: array, items: { type: string }, description: See RolloutView. Ignored without members. }
         end: { $ref: "#/components/schemas/RolloutState", description: "Set in the last report: succeeded, failed or interrupted." }
 
     MemberReport:
@@ -2077,7 +2077,7 @@ components:
     UnfinishedRun:
       description: What a client's rollout has left undone. The lists have the names of members, or their IDs.
       type: object
-      required: [id, kind, reason, requestedBy, failed, left, busy, afterPending]
+      required: [id, kind, reason, requestedBy, failed, left, busy, pendingAfterHooks]
       properties:
         id: { type: string }
         kind: { $ref: "#/components/schemas/RolloutKind" }
@@ -2087,7 +2087,7 @@ components:
         failed: { type: boolean, description: "Whether the client has ended the run at a failure, instead of being interrupted." }
         left: { type: array, items: { type: string }, description: The members that still need their turn. }
         busy: { type: array, items: { type: string }, description: The members whose hosts are completing their turn without the client. }
-        afterPending: { type: array, items: { type: string }, description: The members for which the caller's --after has not completed. }
+        pendingAfterHooks: { type: array, items: { type: string }, description: The members for which the caller's --after has not completed. }
 
     RolloutChangeRequest:
       description: "Pauses, resumes or aborts the current rollout."
@@ -2138,7 +2138,7 @@ components:
           items: { $ref: "#/components/schemas/RolloutMemberView" }
         revision: { type: integer, format: int64, description: "The etcd revision of the latest change, which orders the states. 0 for a dry run." }
         subject: { type: string, description: The program or the version of a rollout that a client runs. }
-        afterPending: { type: array, items: { type: string }, description: "The IDs of the members whose turn has begun, and for which the caller's --after has not completed. Absent if it has no such line." }
+        pendingAfterHooks: { type: array, items: { type: string }, description: "The IDs of the members whose turn has begun, and for which the caller's --after has not completed. Absent if it has no such line." }
         earlier:
           type: array
           description: What earlier rollouts had left when this one began. This one may have done some of it since.

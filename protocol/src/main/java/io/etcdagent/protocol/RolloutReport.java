@@ -12,14 +12,14 @@ import org.jspecify.annotations.Nullable;
  *
  * @param rollout the ID of the rollout
  * @param members the state of each member. A member becomes {@code running} only while the rollout is
- * @param afterPending see {@link RolloutView#afterPending}. Ignored without {@code members}
+ * @param pendingAfterHooks see {@link RolloutView#pendingAfterHooks}. Ignored without {@code members}
  * @param end set in the last report: {@code succeeded}, {@code failed} or {@code interrupted}
  */
 @Json
 public record RolloutReport(
         String rollout,
         @Nullable List<MemberReport> members,
-        @Nullable List<String> afterPending,
+        @Nullable List<String> pendingAfterHooks,
         @Nullable RolloutState end) {
 
     /** How often a client reports. */

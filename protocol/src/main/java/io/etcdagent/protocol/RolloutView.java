@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * @param members the members in their currently planned order
  * @param revision the etcd revision of the latest change, which is monotonic across agents. 0 for a dry run
  * @param notice the structured form of the message
- * @param afterPending the IDs of the members whose turn has begun, and for which the caller's {@code --after} has not completed. Null
+ * @param pendingAfterHooks the IDs of the members whose turn has begun, and for which the caller's {@code --after} has not completed. Null
  *     if the caller has no such line
  * @param earlier what earlier rollouts had left when this one began, if anything. See {@link UnfinishedRun#findAll}
  */
@@ -45,7 +45,7 @@ public record RolloutView(
         long revision,
         @Nullable Notice notice,
         @Nullable String subject,
-        @Nullable List<String> afterPending,
+        @Nullable List<String> pendingAfterHooks,
         @Nullable List<UnfinishedRun> earlier) {
 
     /** Uses the text of the notice as the message, so that the two never differ. */
@@ -68,7 +68,7 @@ public record RolloutView(
     }
 
     public boolean awaitsAfter(RolloutMemberView member) {
-        return afterPending != null && afterPending.contains(member.id());
+        return pendingAfterHooks != null && pendingAfterHooks.contains(member.id());
     }
 
     /** Returns what selects the member in {@code --members}: its name, unless that is ambiguous or needs quoting. */

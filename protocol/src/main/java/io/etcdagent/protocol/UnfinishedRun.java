@@ -22,7 +22,7 @@ import org.jspecify.annotations.Nullable;
  * @param failed whether the client has ended the run at a failure, instead of being interrupted
  * @param left the members that still need their turn
  * @param busy the members whose hosts are completing their turn without the client
- * @param afterPending the members for which the caller's {@code --after} has not completed
+ * @param pendingAfterHooks the members for which the caller's {@code --after} has not completed
  */
 @Json
 public record UnfinishedRun(
@@ -34,7 +34,7 @@ public record UnfinishedRun(
         boolean failed,
         List<String> left,
         List<String> busy,
-        List<String> afterPending) {
+        List<String> pendingAfterHooks) {
 
     /** The most runs that a rollout carries on. */
     public static final int MAX_COUNT = 5;
@@ -55,9 +55,9 @@ public record UnfinishedRun(
 
     /** A run that has failed before it changed any member has left nothing halfway, and its operator has seen it fail. */
     private static Optional<UnfinishedRun> of(RolloutView rollout) {
-        List<String> afterPending = select(rollout, rollout::awaitsAfter);
+        List<String> pendingAfterHooks = select(rollout, rollout::awaitsAfter);
         boolean failed = rollout.state() == RolloutState.FAILED;
-        boolean halfway = !afterPending.isEmpty()
+        boolean halfway = !pendingAfterHooks.isEmpty()
                 || !rollout.membersInState(RolloutMemberState.SUCCEEDED).isEmpty()
                 || !rollout.membersInState(RolloutMemberState.RUNNING).isEmpty();
         if (!rollout.kind().needsClient() || !(rollout.state() == RolloutState.INTERRUPTED || (failed && halfway))) {
@@ -72,7 +72,7 @@ public record UnfinishedRun(
                 failed,
                 select(rollout, member -> !member.state().isDone() && member.state() != RolloutMemberState.RUNNING),
                 select(rollout, member -> member.state() == RolloutMemberState.RUNNING),
-                afterPending));
+                pendingAfterHooks));
     }
 
     private static List<String> select(RolloutView rollout, Predicate<RolloutMemberView> condition) {
@@ -94,8 +94,8 @@ public record UnfinishedRun(
         List<String> afterDone = select(
                 later,
                 member -> later.awaitsAfter(member)
-                        || (later.afterPending() != null && member.state() == RolloutMemberState.SUCCEEDED));
-        return withMembers(without(left, done), without(busy, done), without(afterPending, afterDone));
+                        || (later.pendingAfterHooks() != null && member.state() == RolloutMemberState.SUCCEEDED));
+        return withMembers(without(left, done), without(busy, done), without(pendingAfterHooks, afterDone));
     }
 
     /** Returns a copy in which a busy member has ended its turn. */
@@ -105,11 +105,11 @@ public record UnfinishedRun(
                         ? left
                         : Stream.concat(Stream.of(member), left.stream()).toList(),
                 without(busy, List.of(member)),
-                afterPending);
+                pendingAfterHooks);
     }
 
-    private UnfinishedRun withMembers(List<String> newLeft, List<String> newBusy, List<String> newAfterPending) {
-        return new UnfinishedRun(id, kind, subject, reason, requestedBy, failed, newLeft, newBusy, newAfterPending);
+    private UnfinishedRun withMembers(List<String> newLeft, List<String> newBusy, List<String> newPendingAfterHooks) {
+        return new UnfinishedRun(id, kind, subject, reason, requestedBy, failed, newLeft, newBusy, newPendingAfterHooks);
     }
 
     private static List<String> without(List<String> members, List<String> removed) {
@@ -118,7 +118,7 @@ public record UnfinishedRun(
 
     /** Returns whether anything is left that no host is going to do by itself. */
     public boolean needsOperator() {
-        return !left.isEmpty() || !afterPending.isEmpty();
+        return !left.isEmpty() || !pendingAfterHooks.isEmpty();
     }
 
     /** Says which run this is, and what it has left. */
@@ -142,8 +142,8 @@ public record UnfinishedRun(
         if (!busy.isEmpty()) {
             sentences.add(Place.joinNames(busy) + " is still at its turn.");
         }
-        if (!afterPending.isEmpty()) {
-            sentences.add("--after has not completed for " + Place.joinNames(afterPending) + ".");
+        if (!pendingAfterHooks.isEmpty()) {
+            sentences.add("--after has not completed for " + Place.joinNames(pendingAfterHooks) + ".");
         }
         return String.join(" ", sentences);
     }
@@ -152,7 +152,7 @@ public record UnfinishedRun(
     public List<NextStep> steps() {
         Call abort = Call.of(Call.Kind.ABORT_ROLLOUT);
         // A repetition runs both hooks for the members that are left.
-        List<String> onlyAfter = without(afterPending, left);
+        List<String> onlyAfter = without(pendingAfterHooks, left);
         String after = "the line of --after for " + (onlyAfter.isEmpty() ? "" : Place.joinNames(onlyAfter));
         if (left.isEmpty()) {
             return List.of(NextStep.here("Once you have run " + after, abort).optional());

@@ -314,7 +314,7 @@ public final class RestartScreen {
         for (String name : names(restart.impaired())) {
             notice = notice.withDetail(name + " has had its turn, and is not counted among those that are left.");
         }
-        for (Agent agent : rollout.afterPending()) {
+        for (Agent agent : rollout.pendingAfterHooks()) {
             String name = agent.node().memberName();
             notice = notice.withDetail("--after has not completed for " + name + ".");
             if (!restart.remaining().contains(agent)) {

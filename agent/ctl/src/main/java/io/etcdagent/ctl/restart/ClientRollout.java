@@ -36,7 +36,7 @@ public final class ClientRollout {
     /** The hosts whose turn has begun. */
     private final Set<Agent> begun = new LinkedHashSet<>();
 
-    private final Set<Agent> afterPending = new LinkedHashSet<>();
+    private final Set<Agent> pendingAfterHooks = new LinkedHashSet<>();
 
     /**
      * Creates a rollout without recording it.
@@ -51,8 +51,8 @@ public final class ClientRollout {
     }
 
     /** Returns the hosts whose turn has begun, and for which the hook after it has not succeeded. */
-    public List<Agent> afterPending() {
-        return List.copyOf(afterPending);
+    public List<Agent> pendingAfterHooks() {
+        return List.copyOf(pendingAfterHooks);
     }
 
     /** Like {@link ClusterRestart#check}, but does not wait for the members of another rollout. */
@@ -168,7 +168,7 @@ public final class ClientRollout {
         reporter.avoid(agent);
         begun.add(agent);
         if (hooks.after() != null) {
-            afterPending.add(agent);
+            pendingAfterHooks.add(agent);
         }
         try {
             permitted = reporter.send(describe(reporter, null)).state() == RolloutState.RUNNING;
@@ -176,14 +176,14 @@ public final class ClientRollout {
         } finally {
             if (!permitted) {
                 begun.remove(agent);
-                afterPending.remove(agent);
+                pendingAfterHooks.remove(agent);
             }
         }
     }
 
     private void runAfter(Agent agent) throws CommandException, IOException, InterruptedException {
         runHook("--after", hooks.after(), agent, "No further member is stopped.");
-        afterPending.remove(agent);
+        pendingAfterHooks.remove(agent);
     }
 
     private void runHook(String option, @Nullable String line, Agent agent, String consequence)
@@ -214,7 +214,7 @@ public final class ClientRollout {
                 members,
                 hooks.after() == null
                         ? null
-                        : afterPending.stream().map(ClientRollout::idOf).toList(),
+                        : pendingAfterHooks.stream().map(ClientRollout::idOf).toList(),
                 end);
     }
 }

@@ -24,7 +24,7 @@ final class ClientProgress {
         Rollout rollout = stored.view().state() == RolloutState.INTERRUPTED ? revive(stored) : stored;
         List<MemberReport> members = report.members();
         if (members != null) {
-            rollout = withAfterPending(withMembers(rollout, members, now), report.afterPending());
+            rollout = withPendingAfterHooks(withMembers(rollout, members, now), report.pendingAfterHooks());
         }
         RolloutState end = report.end();
         if (end == null) {
@@ -56,7 +56,7 @@ final class ClientProgress {
         return rollout;
     }
 
-    private static Rollout withAfterPending(Rollout rollout, @Nullable List<String> reported) {
+    private static Rollout withPendingAfterHooks(Rollout rollout, @Nullable List<String> reported) {
         List<String> begun = reported == null
                 ? null
                 : rollout.view().members().stream()
@@ -64,7 +64,7 @@ final class ClientProgress {
                                 member.state() != RolloutMemberState.PENDING && reported.contains(member.id()))
                         .map(RolloutMemberView::id)
                         .toList();
-        return rollout.withView(rollout.view().toBuilder().afterPending(begun));
+        return rollout.withView(rollout.view().toBuilder().pendingAfterHooks(begun));
     }
 
     /** Returns the rollout without its client. It keeps any pause, for a client that reports again. */

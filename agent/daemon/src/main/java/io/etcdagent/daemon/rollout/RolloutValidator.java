@@ -45,8 +45,8 @@ final class RolloutValidator {
         require("pause", pause == null || (FieldRules.isLine(pause.pausedBy()) && FieldRules.isLine(pause.since())));
         require("subject", FieldRules.isReason(view.subject()));
         require(
-                "afterPending",
-                Stream.ofNullable(view.afterPending()).flatMap(List::stream).allMatch(FieldRules::isHexId));
+                "pendingAfterHooks",
+                Stream.ofNullable(view.pendingAfterHooks()).flatMap(List::stream).allMatch(FieldRules::isHexId));
         List<UnfinishedRun> earlier = Objects.requireNonNullElse(view.earlier(), List.of());
         require(
                 "earlier",
@@ -65,7 +65,7 @@ final class RolloutValidator {
                 && FieldRules.isReason(run.subject())
                 && FieldRules.isReason(run.reason())
                 && FieldRules.isLine(run.requestedBy())
-                && Stream.of(run.left(), run.busy(), run.afterPending())
+                && Stream.of(run.left(), run.busy(), run.pendingAfterHooks())
                         .flatMap(List::stream)
                         .allMatch(FieldRules::isLine);
     }

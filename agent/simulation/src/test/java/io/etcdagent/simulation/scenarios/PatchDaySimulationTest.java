@@ -241,7 +241,7 @@ class PatchDaySimulationTest {
             assertTrue(untouched ? client.done().isEmpty() : left.containsAll(lackingTurn()), () -> "P1: " + rollout);
             assertTrue(faulty || left.equals(lackingTurn()), () -> "P2: " + rollout);
             List<String> owed = UnfinishedRun.findAll(rollout).stream()
-                    .flatMap(run -> run.afterPending().stream())
+                    .flatMap(run -> run.pendingAfterHooks().stream())
                     .toList();
             assertTrue(owed.containsAll(drained), () -> "P3: " + drained + " " + rollout);
             if (!left.isEmpty()) {
