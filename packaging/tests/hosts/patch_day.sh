@@ -57,7 +57,7 @@ scenario_patch_day_client_is_killed() {
         assert history_mentions host1 'rolling reboot after sh unfinished' || return 1
 
         assert make_leader host1 || return 1
-        patches_all_hosts "${left/,/ }" on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 --members "$left" \
+        patches_all_hosts "${left/,/ }" on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 "$(ctl host2 health | grep -o -- '--members=.*')" \
             --reason 'kernel CVE' --reboot "${logging_hooks[@]}" -- "${logged_patch[@]}" || return 1
         assert [ "$(patched_hosts)" = 'host1 host2 host3' ] || return 1
         if [ "$step" != before-host3 ]; then
@@ -173,7 +173,7 @@ patched_hosts() {
 names_members_left() {
     local command
     for command in health rollout; do
-        output=$(ctl "$1" "$command" 2>&1) && grep -qE "repeat the command with --members $2\$" <<<"$output" || return 1
+        output=$(ctl "$1" "$command" 2>&1) && grep -qE "repeat the command with --members=$2\$" <<<"$output" || return 1
     done
 }
 

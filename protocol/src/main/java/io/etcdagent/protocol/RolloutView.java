@@ -1,5 +1,7 @@
 package io.etcdagent.protocol;
 
+import java.util.Objects;
+import java.util.Collections;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.soabase.recordbuilder.core.RecordBuilder;
@@ -73,11 +75,17 @@ public record RolloutView(
 
     /** Returns what selects the member in {@code --members}: its name, unless that is ambiguous or needs quoting. */
     public String selectorOf(RolloutMemberView member) {
-        String name = member.name();
-        boolean usable = !name.isEmpty()
-                && NextStep.sanitizeName(name).equals(name)
-                && members.stream().filter(other -> other.name().equals(name)).count() == 1;
-        return usable ? name : member.id();
+        return selectorOf(
+                member.name(),
+                member.id(),
+                members.stream().map(RolloutMemberView::name).toList());
+    }
+
+    /** Like {@link #selectorOf(RolloutMemberView)}, for one of the members that have these names. */
+    public static String selectorOf(String name, String id, List<String> names) {
+        boolean usable =
+                !name.isEmpty() && NextStep.sanitizeName(name).equals(name) && Collections.frequency(names, name) == 1;
+        return usable ? name : id;
     }
 
     /**
@@ -122,6 +130,23 @@ public record RolloutView(
         public static RolloutMemberView pending(String id, String name, String message) {
             return new RolloutMemberView(
                     id, name, RolloutMemberState.PENDING, null, message, null, null, List.of(), null, null);
+        }
+
+        /** Returns a copy in a new state, with the times of its turn, and without the details of an earlier step. */
+        public RolloutMemberView withState(RolloutMemberState newState, String newMessage, String now) {
+            boolean started = newState != RolloutMemberState.PENDING && newState != RolloutMemberState.SKIPPED;
+            boolean finished = newState != RolloutMemberState.PENDING && newState != RolloutMemberState.RUNNING;
+            return new RolloutMemberView(
+                    id,
+                    name,
+                    newState,
+                    /* phase= */ null,
+                    newMessage,
+                    started ? Objects.requireNonNullElse(startedAt, now) : null,
+                    finished ? now : null,
+                    List.of(),
+                    /* dbSize= */ null,
+                    /* notice= */ null);
         }
     }
 

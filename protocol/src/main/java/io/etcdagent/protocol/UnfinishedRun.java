@@ -157,7 +157,8 @@ public record UnfinishedRun(
         if (left.isEmpty()) {
             return List.of(NextStep.here("Once you have run " + after, abort).optional());
         }
-        String repeat = "repeat the command with --members "
+        // One word, so that no screen wraps the option away from its value.
+        String repeat = "repeat the command with --members="
                 + left.stream().map(NextStep::sanitizeName).collect(Collectors.joining(","));
         return List.of(
                 NextStep.manual(onlyAfter.isEmpty() ? "To finish it, " + repeat : "Run " + after + ", then " + repeat),

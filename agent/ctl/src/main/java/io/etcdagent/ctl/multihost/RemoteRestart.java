@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.multihost;
 
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -73,14 +74,14 @@ final class RemoteRestart implements ClusterRestart.Login {
     }
 
     /** Returns the command for the hosts that are left. An upgrade skips the members that are done by itself. */
-    NextStep stepToContinue(List<Agent> remaining) throws CommandException {
+    NextStep stepToContinue(List<Agent> remaining, List<ConnectedAgent> listed) throws CommandException {
         FollowUpCommand command = ctl.commandLine();
         String option = "--host";
         String value = AgentHost.joinAddresses(ctl.hosts());
         if (!task.isUpgrade() && remaining.size() < ctl.hosts().size()) {
             option = command.accepts(RestartScreen.MEMBERS) ? RestartScreen.MEMBERS : option;
             value = option.equals(RestartScreen.MEMBERS)
-                    ? remaining.stream().map(RemoteRestart::selectorOf).collect(Collectors.joining(","))
+                    ? remaining.stream().map(agent -> selectorOf(agent, listed)).collect(Collectors.joining(","))
                     : AgentHost.joinAddresses(
                             remaining.stream().map(ConnectedAgent::hostOf).toList());
             command.removeOption(option).addOption(option, value);
@@ -91,11 +92,12 @@ final class RemoteRestart implements ClusterRestart.Login {
                 : NextStep.forCaller("To continue", command.toString());
     }
 
-    private static String selectorOf(Agent agent) {
+    private static String selectorOf(Agent agent, List<? extends Agent> listed) {
         String name = agent.node().memberName();
-        return NextStep.sanitizeName(name).equals(name)
-                ? name
-                : Objects.requireNonNullElse(agent.node().memberId(), name);
+        return RolloutView.selectorOf(
+                name,
+                Objects.requireNonNullElse(agent.node().memberId(), name),
+                listed.stream().map(other -> other.node().memberName()).toList());
     }
 
     /** Refuses if the command on this host would get only a part of the input. */

@@ -146,7 +146,7 @@ public final class RestartScreen {
             return ctl.reportNotConfirmed();
         }
         ExitCode result = run(rollout);
-        summarize(restart, rollout, remote, result);
+        summarize(restart, rollout, remote, listed, result);
         collectResults(restart.task(), agents);
         return result;
     }
@@ -304,7 +304,7 @@ public final class RestartScreen {
         }
     }
 
-    private void summarize(ClusterRestart restart, ClientRollout rollout, RemoteRestart remote, ExitCode result)
+    private void summarize(ClusterRestart restart, ClientRollout rollout, RemoteRestart remote, List<ConnectedAgent> listed, ExitCode result)
             throws CommandException {
         List<Agent> done = restart.done();
         String count = done.size() + " of " + restart.agents().size() + " hosts are done";
@@ -319,12 +319,12 @@ public final class RestartScreen {
             notice = notice.withDetail("--after has not completed for " + name + ".");
             if (!restart.remaining().contains(agent)) {
                 notice =
-                        notice.withNext(NextStep.manual("Once " + name + " is healthy, run that line for it yourself"));
+                        notice.withNext(NextStep.manual("Once " + name + " is healthy, run the line of --after for it"));
             }
         }
         // Only a repeated upgrade verifies the cluster version.
         if (!restart.remaining().isEmpty() || (task.isUpgrade() && result != ExitCode.OK)) {
-            notice = notice.withNext(remote.stepToContinue(restart.remaining()));
+            notice = notice.withNext(remote.stepToContinue(restart.remaining(), listed));
         }
         NoticeLayout.format(notice, result == ExitCode.OK ? Color.GREEN : Color.YELLOW)
                 .forEach(console::showProgress);

@@ -102,21 +102,6 @@ final class ClientProgress {
 
     private static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, String message, String now) {
-        if (state == member.state()) {
-            return member;
-        }
-        boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
-        boolean finished = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;
-        return new RolloutMemberView(
-                member.id(),
-                member.name(),
-                state,
-                /* phase= */ null,
-                message,
-                started ? Objects.requireNonNullElse(member.startedAt(), now) : null,
-                finished ? now : null,
-                List.of(),
-                /* dbSize= */ null,
-                /* notice= */ null);
+        return state == member.state() ? member : member.withState(state, message, now);
     }
 }

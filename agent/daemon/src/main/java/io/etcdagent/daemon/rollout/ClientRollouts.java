@@ -144,6 +144,10 @@ final class ClientRollouts {
     private TurnResult judgeTurn(String rolloutId) {
         // The operations are read last, so that they are complete if the turn is over.
         Presence owner = owners.presenceOf(rolloutId);
+        boolean begun = operations.list().stream().anyMatch(operation -> rolloutId.equals(operation.requestId()));
+        if (!begun) {
+            return TurnResult.of(List.of(), owner, false);
+        }
         boolean open = operations.requests().stream()
                 .anyMatch(request -> request.id().equals(rolloutId) && request.outcome() == RequestOutcome.ONGOING);
         return TurnResult.of(

@@ -460,16 +460,16 @@ public record Rollout(
     /** Returns the member in a new state. Invariant: a pending or skipped one retains nothing from a previous step. */
     private static RolloutMemberView withState(
             RolloutMemberView member, RolloutMemberState state, Progress progress, String now) {
-        boolean started = state != RolloutMemberState.PENDING && state != RolloutMemberState.SKIPPED;
-        boolean finished = state != RolloutMemberState.PENDING && state != RolloutMemberState.RUNNING;
+        RolloutMemberView moved = member.withState(state, progress.notice().text(), now);
+        boolean started = moved.startedAt() != null;
         return withoutSteps(new RolloutMemberView(
                 member.id(),
                 member.name(),
                 state,
                 started ? progress.phase() : null,
-                progress.notice().text(),
-                started ? Objects.requireNonNullElse(member.startedAt(), now) : null,
-                finished ? now : null,
+                moved.message(),
+                moved.startedAt(),
+                moved.endedAt(),
                 progress.gates(),
                 started ? progress.dbSize() : null,
                 progress.notice()));

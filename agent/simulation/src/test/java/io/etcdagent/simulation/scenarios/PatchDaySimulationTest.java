@@ -66,7 +66,7 @@ class PatchDaySimulationTest {
     private static final Caller COLLEAGUE = new Caller("colleague", Role.OPERATE);
     private static final List<String> PATCH = List.of("/opt/patch", "--token=secret");
     private static final Hooks DRAIN = new Hooks("drain", "uncordon");
-    private static final Pattern MEMBERS = Pattern.compile("--members (\\S+)");
+    private static final Pattern MEMBERS = Pattern.compile("--members=(\\S+)");
 
     private static final class PatchDay implements SimulatedRestartClient.Work {
         private final Scheduler scheduler;
