@@ -1,12 +1,12 @@
 package io.etcdagent.protocol;
 
-import java.util.Objects;
-import java.util.Collections;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.OperationView.DbSizeChange;
 import io.soabase.recordbuilder.core.RecordBuilder;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
+import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**

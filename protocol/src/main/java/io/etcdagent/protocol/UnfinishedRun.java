@@ -109,7 +109,8 @@ public record UnfinishedRun(
     }
 
     private UnfinishedRun withMembers(List<String> newLeft, List<String> newBusy, List<String> newPendingAfterHooks) {
-        return new UnfinishedRun(id, kind, subject, reason, requestedBy, failed, newLeft, newBusy, newPendingAfterHooks);
+        return new UnfinishedRun(
+                id, kind, subject, reason, requestedBy, failed, newLeft, newBusy, newPendingAfterHooks);
     }
 
     private static List<String> without(List<String> members, List<String> removed) {

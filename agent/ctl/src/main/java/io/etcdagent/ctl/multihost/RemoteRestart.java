@@ -1,6 +1,5 @@
 package io.etcdagent.ctl.multihost;
 
-import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.ctl.core.AgentHost;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
@@ -17,6 +16,7 @@ import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationRequest;
+import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.client.SshTransport;
 import io.etcdagent.protocol.client.StdioBridge;
 import java.io.IOException;

@@ -304,7 +304,12 @@ public final class RestartScreen {
         }
     }
 
-    private void summarize(ClusterRestart restart, ClientRollout rollout, RemoteRestart remote, List<ConnectedAgent> listed, ExitCode result)
+    private void summarize(
+            ClusterRestart restart,
+            ClientRollout rollout,
+            RemoteRestart remote,
+            List<ConnectedAgent> listed,
+            ExitCode result)
             throws CommandException {
         List<Agent> done = restart.done();
         String count = done.size() + " of " + restart.agents().size() + " hosts are done";
@@ -318,8 +323,8 @@ public final class RestartScreen {
             String name = agent.node().memberName();
             notice = notice.withDetail("--after has not completed for " + name + ".");
             if (!restart.remaining().contains(agent)) {
-                notice =
-                        notice.withNext(NextStep.manual("Once " + name + " is healthy, run the line of --after for it"));
+                notice = notice.withNext(
+                        NextStep.manual("Once " + name + " is healthy, run the line of --after for it"));
             }
         }
         // Only a repeated upgrade verifies the cluster version.

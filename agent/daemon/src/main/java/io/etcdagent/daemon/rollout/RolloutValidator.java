@@ -46,7 +46,9 @@ final class RolloutValidator {
         require("subject", FieldRules.isReason(view.subject()));
         require(
                 "pendingAfterHooks",
-                Stream.ofNullable(view.pendingAfterHooks()).flatMap(List::stream).allMatch(FieldRules::isHexId));
+                Stream.ofNullable(view.pendingAfterHooks())
+                        .flatMap(List::stream)
+                        .allMatch(FieldRules::isHexId));
         List<UnfinishedRun> earlier = Objects.requireNonNullElse(view.earlier(), List.of());
         require(
                 "earlier",
