@@ -30,18 +30,16 @@ import java.util.function.LongConsumer;
 /** Downloads snapshots through an agent, each on a thread of its own. */
 final class SnapshotDownloads implements Members {
 
-    private static final int BUFFER_SIZE = 64 * 1024;
+    private static final int BUFFER_SIZE = 128 * 1024;
     private static final int MIN_PAGE_SIZE = 512;
 
     private final AgentClient agent;
-    private final Path copy;
     private final ProgressLine progress;
     private volatile String copySha256 = "";
 
-    /** Creates an instance that shows the progress of one file, and keeps its hash. */
-    SnapshotDownloads(AgentClient agent, Path copy, ProgressLine progress) {
+    /** Creates an instance that shows the progress of the copy, and keeps its hash. */
+    SnapshotDownloads(AgentClient agent, ProgressLine progress) {
         this.agent = agent;
-        this.copy = copy;
         this.progress = progress;
     }
 
@@ -53,6 +51,15 @@ final class SnapshotDownloads implements Members {
     /** If the agent has failed, the cause of the exception is an {@link AgentException}. */
     @Override
     public Transfer download(Member member, Path file) throws IOException {
+        return start(member, file, true);
+    }
+
+    @Override
+    public Transfer downloadWitness(Member member, Path file) throws IOException {
+        return start(member, file, false);
+    }
+
+    private Transfer start(Member member, Path file, boolean isCopy) throws IOException {
         Download download;
         try {
             download = agent.snapshot(member.id(), EtcdAgentCtl.IDLE_TIMEOUT);
@@ -67,7 +74,7 @@ final class SnapshotDownloads implements Members {
             }
             Files.deleteIfExists(file);
             DiskReserve.require(file.resolveSibling(""), bytes);
-            return new Writer(download, file);
+            return new Writer(download, file, isCopy);
         } catch (IOException e) {
             download.close();
             throw e;
@@ -80,11 +87,11 @@ final class SnapshotDownloads implements Members {
         private final FutureTask<String> sha256;
         private final boolean isCopy;
 
-        Writer(Download download, Path file) {
+        Writer(Download download, Path file, boolean isCopy) {
             this.download = download;
-            this.isCopy = file.equals(copy);
+            this.isCopy = isCopy;
             LongConsumer listener = isCopy ? progress.trackTransfer(download.contentLength()) : bytes -> {};
-            this.sha256 = new FutureTask<>(() -> write(download, file, listener));
+            this.sha256 = new FutureTask<>(() -> write(download, file, isCopy, listener));
             new Thread(sha256, "snapshot").start();
         }
 
@@ -125,8 +132,8 @@ final class SnapshotDownloads implements Members {
         }
     }
 
-    /** Writes the download to the file, and returns its SHA-256 in hexadecimal. */
-    private static String write(Download download, Path tempFile, LongConsumer progress)
+    /** Writes the download to the file, and returns its SHA-256 in hexadecimal. A witness has none. */
+    private static String write(Download download, Path tempFile, boolean isCopy, LongConsumer progress)
             throws AgentException, IOException {
         SnapshotChecksum checksum = new SnapshotChecksum(download.contentLength() - SnapshotChecksum.BYTES);
         long received = 0;
@@ -139,9 +146,14 @@ final class SnapshotDownloads implements Members {
             OutputStream out = Channels.newOutputStream(channel);
             for (int length = download.read(buffer); length >= 0; length = download.read(buffer)) {
                 out.write(buffer, 0, length);
-                checksum.update(ByteBuffer.wrap(buffer, 0, length));
+                if (isCopy) {
+                    checksum.update(ByteBuffer.wrap(buffer, 0, length));
+                }
                 received += length;
                 progress.accept(received);
+            }
+            if (!isCopy) {
+                return "";
             }
             channel.force(true);
         }

@@ -140,7 +140,7 @@ public final class SnapshotTarget {
         Runnable cleanUp = () -> List.of(tempFile, witnessFile).forEach(SnapshotTarget::deleteQuietly);
         InterruptHook interruptHook = new InterruptHook(cleanUp);
         try {
-            SnapshotDownloads downloads = new SnapshotDownloads(agent, tempFile, progress);
+            SnapshotDownloads downloads = new SnapshotDownloads(agent, progress);
             Proof proof = ProvenCopy.take(downloads, choice, tempFile, witnessFile);
             boolean asRequested = proof.isVerified() || (proof.isSuccess() && !Files.exists(file));
             Path saved = asRequested ? file : findFreeName(proof);

@@ -166,7 +166,7 @@ public final class DbCommand {
 
         @Override
         public ExitCode run(EtcdAgentCtl ctl) throws AgentException, CommandException {
-            return DatabaseFile.of(ctl, file).read(MvccStore::check, (result, corruptions) -> {
+            return DatabaseFile.of(ctl, file).read(MvccStore::checkInParallel, (result, corruptions) -> {
                 ctl.print(result, DbCheckCommand::format);
                 return result.valid() ? ExitCode.OK : ExitCode.FAILED;
             });

@@ -33,9 +33,19 @@ record MemberSnapshots(MemberFinder finder, Time time, BiConsumer<Path, Transfer
 
     @Override
     public Transfer download(Member member, Path file) throws IOException {
+        return start(member, file, new SnapshotFile(file, time));
+    }
+
+    /** {@inheritDoc} It is synced as it arrives all the same, so that it never holds up the syncs of etcd. */
+    @Override
+    public Transfer downloadWitness(Member member, Path file) throws IOException {
+        return start(member, file, new SnapshotFile(file, time).withoutChecksum());
+    }
+
+    private Transfer start(Member member, Path file, SnapshotFile target) throws IOException {
         EtcdConnection connection = connect(member);
         SafeFiles.deleteIfExists(file);
-        Download download = new Download(SnapshotFile.confirmRevision(connection), connection, file);
+        Download download = new Download(SnapshotFile.confirmRevision(connection), connection, file, target);
         try {
             download.awaitStart();
             return download;
@@ -69,14 +79,14 @@ record MemberSnapshots(MemberFinder finder, Time time, BiConsumer<Path, Transfer
         private volatile boolean complete;
         private volatile @Nullable SnapshotException failure;
 
-        Download(OptionalLong confirmedRevision, EtcdConnection connection, Path file) {
+        Download(OptionalLong confirmedRevision, EtcdConnection connection, Path file, SnapshotFile target) {
             this.confirmedRevision = confirmedRevision;
-            this.worker = time.start("snapshot", () -> run(connection, file));
+            this.worker = time.start("snapshot", () -> run(connection, file, target));
         }
 
-        private void run(EtcdConnection connection, Path file) {
+        private void run(EtcdConnection connection, Path file, SnapshotFile target) {
             try {
-                new SnapshotFile(file, time).take(connection, progress -> {
+                target.take(connection, progress -> {
                     if (bytes == 0) {
                         bytes = progress.totalBytes();
                         startedOrEnded.raise();

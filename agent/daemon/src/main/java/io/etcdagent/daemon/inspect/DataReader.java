@@ -379,6 +379,9 @@ public final class DataReader {
     /** Forwards a snapshot, and sets the content length before the first chunk. */
     private static final class SnapshotForwarder implements SnapshotReceiver {
 
+        /** Several of etcd's chunks, because each write to the client passes through two threads. */
+        private final ByteBuffer buffer = ByteBuffer.allocate(128 << 10);
+
         private final Output output;
         private boolean lengthSent;
 
@@ -393,9 +396,15 @@ public final class DataReader {
                 output.setContentLength(bytes.remaining() + remaining + SnapshotChecksum.BYTES);
                 lengthSent = true;
             }
-            byte[] chunk = new byte[bytes.remaining()];
-            bytes.get(chunk);
-            output.write(chunk, 0, chunk.length);
+            while (bytes.hasRemaining()) {
+                int count = Math.min(bytes.remaining(), buffer.remaining());
+                buffer.put(bytes.slice(bytes.position(), count));
+                bytes.position(bytes.position() + count);
+                if (!buffer.hasRemaining() || remaining == 0) {
+                    output.write(buffer.array(), 0, buffer.position());
+                    buffer.clear();
+                }
+            }
         }
     }
 

@@ -40,12 +40,23 @@ public final class SnapshotFile {
     private final Path path;
     private final Path directory;
     private final Time time;
+    private final boolean verifiesChecksum;
 
     /** Creates an instance for an absolute path in an existing directory. */
     public SnapshotFile(Path path, Time time) {
+        this(path, time, true);
+    }
+
+    private SnapshotFile(Path path, Time time, boolean verifiesChecksum) {
+        this.verifiesChecksum = verifiesChecksum;
         this.time = time;
         this.path = path;
         this.directory = AtomicFile.requireParent(path);
+    }
+
+    /** Returns an instance that does not hash the data, which is most of the work. */
+    public SnapshotFile withoutChecksum() {
+        return new SnapshotFile(path, time, false);
     }
 
     /** Waits until the member has applied every acknowledged write, and returns its revision. Empty without a quorum. */
@@ -154,7 +165,9 @@ public final class SnapshotFile {
                 checksum = new SnapshotChecksum(databaseBytes);
                 DiskReserve.require(directory, databaseBytes);
             }
-            checksum.update(chunk);
+            if (verifiesChecksum) {
+                checksum.update(chunk);
+            }
             receivedBytes += length;
             if (remaining != Math.max(0, databaseBytes - receivedBytes)) {
                 throw new IOException("the member reports " + remaining + " bytes remaining after " + receivedBytes
@@ -176,7 +189,7 @@ public final class SnapshotFile {
                 throw new SnapshotException("received " + receivedBytes + " bytes, expected " + databaseBytes
                         + " plus a " + SnapshotChecksum.BYTES + "-byte checksum");
             }
-            Optional<String> mismatch = checksum.mismatch();
+            Optional<String> mismatch = verifiesChecksum ? checksum.mismatch() : Optional.empty();
             if (mismatch.isPresent()) {
                 throw new SnapshotException(mismatch.get());
             }

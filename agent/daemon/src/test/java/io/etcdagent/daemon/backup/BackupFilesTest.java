@@ -160,7 +160,9 @@ class BackupFilesTest {
     void checkStructure_wrongChecksum_doesNotHashFile() throws Exception {
         Path file = Files.write(directory.resolve("snapshot"), Arrays.copyOf(database, database.length + 32));
 
-        assertTrue(MvccStore.read(file, MvccStore::checkStructure).value().valid());
+        assertTrue(MvccStore.read(file, store -> store.checkStructure((key, value) -> {}))
+                .value()
+                .valid());
         assertFalse(MvccStore.read(file, MvccStore::check).value().valid());
     }
 

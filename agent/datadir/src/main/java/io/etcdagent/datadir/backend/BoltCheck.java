@@ -6,10 +6,15 @@ import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionCollector;
 import io.etcdagent.datadir.CorruptionException;
 import java.io.IOException;
+import java.io.InterruptedIOException;
+import java.nio.ByteBuffer;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
 
 /**
  * Checks an entire database file for corruption. It verifies that:
@@ -51,7 +56,7 @@ public final class BoltCheck {
     /** The sector size. Whole sectors plus a checksum mark a file as a snapshot, as they do for etcdutl. */
     private static final int SECTOR_BYTES = 512;
 
-    /** How much is hashed at once. It fits the CPU cache, and the native binary maps memory for each large array. */
+    /** How much is hashed at once. It fits the CPU cache. */
     private static final int DIGEST_CHUNK_BYTES = 64 << 10;
 
     private final BoltFile file;
@@ -81,11 +86,23 @@ public final class BoltCheck {
         this.walker = file.new TreeWalker(BoltFile.Order.ASCENDING, collector);
     }
 
-    static CheckResult of(BoltFile file, EntryCheck entryCheck, boolean withChecksum) throws IOException {
-        return new BoltCheck(file, entryCheck).run(withChecksum);
+    /** When a snapshot's checksum is verified, which takes longer than all the rest. */
+    enum Hashing {
+        NEVER,
+        AFTERWARD,
+        ON_SECOND_THREAD
     }
 
-    private CheckResult run(boolean withChecksum) throws IOException {
+    static CheckResult of(BoltFile file, EntryCheck entryCheck, Hashing hashing) throws IOException {
+        FutureTask<Optional<Boolean>> checksum =
+                new FutureTask<>(() -> hashing == Hashing.NEVER ? Optional.empty() : verifyChecksum(file));
+        if (hashing == Hashing.ON_SECOND_THREAD) {
+            new Thread(checksum, "checksum").start();
+        }
+        return new BoltCheck(file, entryCheck).run(checksum);
+    }
+
+    private CheckResult run(FutureTask<Optional<Boolean>> checksum) throws IOException {
         for (int page = 0; page < 2; page++) {
             int number = page;
             runAndReport(() -> file.parseMeta(number));
@@ -102,7 +119,10 @@ public final class BoltCheck {
                     "the key or meta bucket is missing: the file is either a torn copy of a live database"
                             + " or not an etcd database");
         }
-        Optional<Boolean> checksumValid = withChecksum ? verifyChecksum() : Optional.empty();
+        Optional<Boolean> checksumValid = await(checksum);
+        if (checksumValid.equals(Optional.of(false))) {
+            report(file.length() - 1, "snapshot checksum mismatch");
+        }
         long usedPages = walker.visitedPages.cardinality() + 2L;
         return new CheckResult(
                 file.path().toString(),
@@ -150,22 +170,36 @@ public final class BoltCheck {
                 });
     }
 
-    private Optional<Boolean> verifyChecksum() throws IOException {
+    private static Optional<Boolean> verifyChecksum(BoltFile file) throws IOException {
         long end = file.length();
         if (end % SECTOR_BYTES != SnapshotChecksum.BYTES) {
             return Optional.empty();
         }
         SnapshotChecksum checksum = new SnapshotChecksum(end - SnapshotChecksum.BYTES);
-        runAndReport(() -> {
-            for (long position = 0; position < end; position += DIGEST_CHUNK_BYTES) {
-                checksum.update(file.read(position, (int) Math.min(DIGEST_CHUNK_BYTES, end - position))
-                        .asReadOnlyByteBuffer());
+        byte[] chunk = new byte[DIGEST_CHUNK_BYTES];
+        try {
+            for (long position = 0; position < end; position += chunk.length) {
+                chunk = end - position < chunk.length ? new byte[(int) (end - position)] : chunk;
+                file.readRest(position, chunk, 0);
+                checksum.update(ByteBuffer.wrap(chunk));
             }
-        });
-        boolean matches = checksum.mismatch().isEmpty();
-        if (!matches) {
-            report(end - 1, "snapshot checksum mismatch");
+        } catch (CorruptionException e) {
+            // The file has become shorter meanwhile.
+            return Optional.of(false);
         }
-        return Optional.of(matches);
+        return Optional.of(checksum.mismatch().isEmpty());
+    }
+
+    /** Computes the result on this thread if no other has begun to. */
+    private static <T> T await(FutureTask<T> task) throws IOException {
+        task.run();
+        try {
+            return task.get();
+        } catch (ExecutionException e) {
+            throw new IOException(Objects.requireNonNull(e.getCause()).getMessage(), e.getCause());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new InterruptedIOException("interrupted");
+        }
     }
 }

@@ -12,6 +12,7 @@ import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.BitSet;
 import java.util.Comparator;
 import java.util.HexFormat;
@@ -24,7 +25,7 @@ import org.jspecify.annotations.Nullable;
 /**
  * A read-only view of a bbolt file. Each bucket is a B+ tree, and the latest valid meta page points to the
  * root bucket. The format is defined in bbolt's {@code internal/common} package. The file is not locked, so etcd may
- * have it open. Not thread-safe.
+ * have it open. Not thread-safe, except for reading a range of bytes.
  *
  * <p>bbolt is copy-on-write: a commit writes new pages and then overwrites the older meta page, and freed pages are
  * reused only by a later transaction. If both meta pages are unchanged after reading, everything read therefore belongs
@@ -63,7 +64,9 @@ public final class BoltFile implements Closeable {
             "425a68", "bunzip2",
             "04224d18", "unlz4");
 
-    private static final Comparator<ByteString> KEY_ORDER = ByteString.unsignedLexicographicalComparator();
+    /** ByteString's own comparator takes a virtual call for each byte. */
+    private static final Comparator<ByteString> KEY_ORDER =
+            (a, b) -> Arrays.compareUnsigned(a.toByteArray(), b.toByteArray());
 
     /**
      * The contents of a meta page.
@@ -387,7 +390,12 @@ public final class BoltFile implements Closeable {
         readPages.set(Math.toIntExact(id), Math.toIntExact(id + overflow + 1));
         int elements = Short.toUnsignedInt(Page.littleEndian(firstPage).getShort(10));
         int startBytes = (int) Math.min(length, CHUNK_BYTES + (long) elements * Page.ELEMENT_BYTES);
-        ByteString start = startBytes <= pageSize ? firstPage : read(id * pageSize, startBytes);
+        ByteString start = firstPage;
+        if (startBytes > pageSize) {
+            byte[] bytes = new byte[startBytes];
+            firstPage.copyTo(bytes, 0);
+            start = readRest(id * pageSize, bytes, pageSize);
+        }
         return new Page(this, id, id * pageSize, (int) length, start);
     }
 
@@ -397,7 +405,13 @@ public final class BoltFile implements Closeable {
             throw new IOException("an entry of " + path + " is too large to read (" + length
                     + " bytes). Read the file on a machine with more memory");
         }
-        ByteBuffer bytes = ByteBuffer.allocate(length);
+        return readRest(offset, new byte[length], 0);
+    }
+
+    /** Fills the array with the range of the file that begins at the offset, of which it has the first bytes already. */
+    ByteString readRest(long offset, byte[] target, int knownBytes) throws IOException, CorruptionException {
+        int length = target.length;
+        ByteBuffer bytes = ByteBuffer.wrap(target).position(knownBytes);
         try {
             while (bytes.position() < length) {
                 bytes.limit(Math.min(length, bytes.position() + CHUNK_BYTES));

@@ -636,17 +636,44 @@ public final class MvccStore {
         return check(() -> {});
     }
 
+    /** Like {@link #check()}, but starts a thread that verifies the checksum meanwhile. */
+    public BoltCheck.CheckResult checkInParallel() throws IOException {
+        return BoltCheck.of(file, entryCheck(() -> {}), BoltCheck.Hashing.ON_SECOND_THREAD);
+    }
+
     /**
      * Like {@link #check()}, but calls {@code beforeEntry} before each entry. The callback may throw to abort the
      * check.
      */
     public BoltCheck.CheckResult check(Runnable beforeEntry) throws IOException {
-        return BoltCheck.of(file, entryCheck(beforeEntry), /* withChecksum= */ true);
+        return BoltCheck.of(file, entryCheck(beforeEntry), BoltCheck.Hashing.AFTERWARD);
     }
 
-    /** Like {@link #check()}, for a snapshot whose checksum was already verified while it was downloaded. */
-    public BoltCheck.CheckResult checkStructure() throws IOException {
-        return BoltCheck.of(file, entryCheck(() -> {}), /* withChecksum= */ false);
+    /**
+     * Like {@link #check()}, for a snapshot whose checksum was already verified while it was downloaded.
+     *
+     * @param keyEntries also gets each entry of the key bucket, which saves its caller a pass over the file
+     */
+    public BoltCheck.CheckResult checkStructure(BoltFile.EntryVisitor keyEntries) throws IOException {
+        BoltCheck.EntryCheck check = entryCheck(() -> {});
+        return BoltCheck.of(
+                file,
+                (bucket, key, value) -> {
+                    check.check(bucket, key, value);
+                    if (bucket.equals("key")) {
+                        keyEntries.visit(key, value);
+                    }
+                },
+                BoltCheck.Hashing.NEVER);
+    }
+
+    /** Visits the entries of the key bucket up to a revision as they are stored, without parsing them. */
+    public void forEachEntry(long revision, BoltFile.EntryVisitor visitor) throws IOException, CorruptionException {
+        walk("key", (key, value) -> {
+            if (mainRevision(key) <= revision) {
+                visitor.visit(key, value);
+            }
+        });
     }
 
     private BoltCheck.EntryCheck entryCheck(Runnable beforeEntry) {

@@ -35,4 +35,12 @@ public interface Members {
 
     /** Returns once the member has begun its snapshot, so that no later write is in it. Replaces the file. */
     Transfer download(Member member, Path file) throws IOException;
+
+    /**
+     * Like {@link #download}, for a snapshot that is only compared with another, and then deleted. It need not be durable,
+     * nor its checksum be verified: damage in transit would show as a difference.
+     */
+    default Transfer downloadWitness(Member member, Path file) throws IOException {
+        return download(member, file);
+    }
 }

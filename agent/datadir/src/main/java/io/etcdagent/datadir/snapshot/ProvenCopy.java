@@ -2,6 +2,7 @@ package io.etcdagent.datadir.snapshot;
 
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.backend.BoltCheck;
+import io.etcdagent.datadir.backend.EntryDigest;
 import io.etcdagent.datadir.backend.KeyDigest;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.files.SafeFiles;
@@ -56,6 +57,7 @@ public final class ProvenCopy {
     private final Set<Member> dismissed = new HashSet<>();
     private int disagreements;
     private boolean lacksRoom;
+    private long copyEntries;
     private Member source;
     private OptionalLong acknowledged = OptionalLong.empty();
 
@@ -82,7 +84,7 @@ public final class ProvenCopy {
             Optional<Member> first = downloadPair();
             MvccStore.Info info;
             try {
-                info = check(copy);
+                info = checkCopy();
             } catch (CorruptionException e) {
                 return new Proof(
                         Verdict.CORRUPT,
@@ -177,7 +179,7 @@ public final class ProvenCopy {
         try {
             SafeFiles.deleteIfExists(witnessFile);
             DiskReserve.require(witnessFile.resolveSibling(""), bytesToWrite);
-            try (Transfer transfer = members.download(witness, witnessFile)) {
+            try (Transfer transfer = members.downloadWitness(witness, witnessFile)) {
                 acknowledged = acknowledged.isPresent() ? acknowledged : transfer.confirmedRevision();
                 transfer.await();
                 return true;
@@ -219,12 +221,11 @@ public final class ProvenCopy {
             if (from > info.revision()) {
                 return Relation.OUTDATED;
             }
-            MvccStore.Query<Long> digest = store -> KeyDigest.of(store, from, info.revision());
             if (other.revision() < info.revision()) {
                 dismiss(
                         witness,
                         witness.name() + " has not reached revision " + info.revision() + " of " + source.name() + ".");
-            } else if (read(witnessFile, digest).equals(read(copy, digest))) {
+            } else if (hasSameData(from, info.revision())) {
                 if (!remarks.isEmpty()) {
                     remarks.add("It was compared with " + witness.name() + " instead, which has the same data.");
                 }
@@ -240,12 +241,27 @@ public final class ProvenCopy {
         return Relation.UNKNOWN;
     }
 
-    private static MvccStore.Info check(Path file) throws IOException, CorruptionException {
-        BoltCheck.CheckResult result = read(file, MvccStore::checkStructure);
+    private boolean hasSameData(long from, long revision) throws IOException, CorruptionException {
+        long witnessEntries = read(witnessFile, store -> {
+            EntryDigest entries = new EntryDigest();
+            store.forEachEntry(revision, entries);
+            return entries.value();
+        });
+        MvccStore.Query<Long> keys = store -> KeyDigest.of(store, from, revision);
+        return witnessEntries == copyEntries || read(witnessFile, keys).equals(read(copy, keys));
+    }
+
+    private MvccStore.Info checkCopy() throws IOException, CorruptionException {
+        BoltCheck.CheckResult result = read(copy, store -> {
+            EntryDigest entries = new EntryDigest();
+            BoltCheck.CheckResult structure = store.checkStructure(entries);
+            copyEntries = entries.value();
+            return structure;
+        });
         if (!result.valid()) {
             throw new CorruptionException(result.corruptions().get(0));
         }
-        return read(file, MvccStore::info);
+        return read(copy, MvccStore::info);
     }
 
     private static <T> T read(Path file, MvccStore.Query<T> query) throws IOException, CorruptionException {

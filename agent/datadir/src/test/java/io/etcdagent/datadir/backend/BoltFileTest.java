@@ -182,7 +182,9 @@ class BoltFileTest {
 
     private static List<String> check(Path file) throws Exception {
         try (BoltFile boltFile = BoltFile.open(file)) {
-            return BoltCheck.of(boltFile, (bucket, key, value) -> {}, true).corruptions().stream()
+            return BoltCheck.of(boltFile, (bucket, key, value) -> {}, BoltCheck.Hashing.ON_SECOND_THREAD)
+                    .corruptions()
+                    .stream()
                     .map(Corruption::problem)
                     .toList();
         }
