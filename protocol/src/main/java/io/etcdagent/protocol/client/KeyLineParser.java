@@ -8,6 +8,7 @@ import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
 import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
 import java.util.Optional;
 
 /**
@@ -19,6 +20,21 @@ final class KeyLineParser {
 
     /** The most digits that are accepted in a number, so that it always fits in a long. */
     private static final int MAX_DIGITS = 18;
+
+    // The tokens are arrays, because the native binary compares those much faster than the chars of a string.
+    private static final byte[] PUT_EVENT = ascii("{\"event\":{\"kind\":\"put\",");
+    private static final byte[] DELETE_EVENT = ascii("{\"event\":{\"kind\":\"delete\",");
+    private static final byte[] EVENT_NAME = ascii("\"key\":{\"name\":\"");
+    private static final byte[] NAME = ascii("{\"key\":{\"name\":\"");
+    private static final byte[] CREATE_REVISION = ascii(",\"createRevision\":");
+    private static final byte[] MOD_REVISION = ascii(",\"modRevision\":");
+    private static final byte[] VERSION = ascii(",\"version\":");
+    private static final byte[] LEASE = ascii(",\"lease\":\"");
+    private static final byte[] SIZE = ascii(",\"size\":");
+    private static final byte[] VALUE = ascii(",\"value\":\"");
+    private static final byte[] EVENT_END = ascii("}}}");
+    private static final byte[] END = ascii("}}");
+    private static final byte[] QUOTE = ascii("\"");
 
     private final byte[] line;
     private int position;
@@ -55,20 +71,20 @@ final class KeyLineParser {
     }
 
     private Optional<InspectLine> parse() {
-        boolean put = tryConsume("{\"event\":{\"kind\":\"put\",");
-        boolean event = put || tryConsume("{\"event\":{\"kind\":\"delete\",");
-        expect(event ? "\"key\":{\"name\":\"" : "{\"key\":{\"name\":\"");
+        boolean put = tryConsume(PUT_EVENT);
+        boolean event = put || tryConsume(DELETE_EVENT);
+        expect(event ? EVENT_NAME : NAME);
         String name = readString();
-        expect(",\"createRevision\":");
+        expect(CREATE_REVISION);
         long createRevision = readLong();
-        expect(",\"modRevision\":");
+        expect(MOD_REVISION);
         long modRevision = readLong();
-        expect(",\"version\":");
+        expect(VERSION);
         long version = readLong();
-        String lease = tryConsume(",\"lease\":\"") ? readString() : null;
-        Long size = tryConsume(",\"size\":") ? Long.valueOf(readLong()) : null;
-        String value = tryConsume(",\"value\":\"") ? readString() : null;
-        expect(event ? "}}}" : "}}");
+        String lease = tryConsume(LEASE) ? readString() : null;
+        Long size = tryConsume(SIZE) ? Long.valueOf(readLong()) : null;
+        String value = tryConsume(VALUE) ? readString() : null;
+        expect(event ? EVENT_END : END);
         if (!matches || position < line.length) {
             return Optional.empty();
         }
@@ -79,32 +95,34 @@ final class KeyLineParser {
                         : InspectLine.of(key));
     }
 
-    private void expect(String token) {
+    private void expect(byte[] token) {
         matches &= tryConsume(token);
     }
 
     /** Consumes the token if it is next in the input. */
-    private boolean tryConsume(String token) {
-        if (token.length() > line.length - position) {
+    private boolean tryConsume(byte[] token) {
+        int end = position + token.length;
+        if (end > line.length || !Arrays.equals(line, position, end, token, 0, token.length)) {
             return false;
         }
-        for (int i = 0; i < token.length(); i++) {
-            if (line[position + i] != token.charAt(i)) {
-                return false;
-            }
-        }
-        position += token.length();
+        position = end;
         return true;
+    }
+
+    private static byte[] ascii(String token) {
+        return token.getBytes(StandardCharsets.US_ASCII);
     }
 
     /** Reads an ASCII string without escapes, including its closing quote. */
     private String readString() {
         int start = position;
-        while (position < line.length && line[position] >= ' ' && line[position] != '"' && line[position] != '\\') {
-            position++;
+        int end = start;
+        while (end < line.length && line[end] >= ' ' && line[end] != '"' && line[end] != '\\') {
+            end++;
         }
+        position = end;
         String value = new String(line, start, position - start, StandardCharsets.US_ASCII);
-        expect("\"");
+        expect(QUOTE);
         return value;
     }
 

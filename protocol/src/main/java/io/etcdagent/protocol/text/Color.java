@@ -97,9 +97,10 @@ public enum Color {
     }
 
     /** Checks whether a line needs no escaping. This is the fast path for listings with millions of lines. */
+    @SuppressWarnings("LoopOverCharArray") // The native binary does not inline charAt(), which makes the copy faster.
     private static boolean isPrintableAscii(String line) {
-        for (int i = 0; i < line.length(); i++) {
-            if (line.charAt(i) < ' ' || line.charAt(i) > '~') {
+        for (char character : line.toCharArray()) {
+            if (character < ' ' || character > '~') {
                 return false;
             }
         }

@@ -23,6 +23,9 @@ public final class KeyFormat {
      * other bytes {@code \xNN}.
      */
     public static String format(byte[] bytes) {
+        if (isPlain(bytes, false)) {
+            return new String(bytes, StandardCharsets.ISO_8859_1);
+        }
         StringBuilder text = new StringBuilder(bytes.length + 16);
         int index = 0;
         while (index < bytes.length) {
@@ -35,6 +38,10 @@ public final class KeyFormat {
                 default -> {
                     if (bytes[index] >= ' ' && bytes[index] < 0x7f) {
                         text.append((char) bytes[index]);
+                    } else if (length == 1) {
+                        text.append("\\x")
+                                .append(HEX.toHighHexDigit(bytes[index]))
+                                .append(HEX.toLowHexDigit(bytes[index]));
                     } else {
                         appendCharacter(text, Arrays.copyOfRange(bytes, index, index + length));
                     }
@@ -50,6 +57,9 @@ public final class KeyFormat {
      * and unprintable characters are escaped as by {@link #format}.
      */
     public static Optional<String> formatText(byte[] bytes) {
+        if (isPlain(bytes, true)) {
+            return Optional.of(new String(bytes, StandardCharsets.ISO_8859_1));
+        }
         String text = new String(bytes, StandardCharsets.UTF_8);
         if (text.indexOf(0) >= 0 || !Arrays.equals(text.getBytes(StandardCharsets.UTF_8), bytes)) {
             return Optional.empty();
@@ -65,12 +75,33 @@ public final class KeyFormat {
         return Optional.of(safe.toString());
     }
 
+    /**
+     * Returns whether the bytes are ASCII and need no escape, as nearly all keys and most text do.
+     *
+     * @param asText whether line feeds, tabs and backslashes are kept
+     */
+    private static boolean isPlain(byte[] bytes, boolean asText) {
+        for (byte next : bytes) {
+            boolean printable = next >= ' ' && next < 0x7f && next != '\\';
+            if (!printable && !(asText && (next == '\n' || next == '\t' || next == '\\'))) {
+                return false;
+            }
+        }
+        return true;
+    }
+
     /** Returns the length of the UTF-8 sequence at the index, or 1 if the sequence is invalid. */
     private static int characterLength(byte[] bytes, int index) {
         int first = bytes[index] & 0xff;
         int length = first < 0xc0 ? 1 : first < 0xe0 ? 2 : first < 0xf0 ? 3 : 4;
         if (length == 1 || index + length > bytes.length) {
             return 1;
+        }
+        // Most binary data fails at the first byte that should continue the sequence, which saves decoding it.
+        for (int next = index + 1; next < index + length; next++) {
+            if ((bytes[next] & 0xc0) != 0x80) {
+                return 1;
+            }
         }
         // Invalid UTF-8 decodes to the replacement character, so it does not survive the round trip.
         byte[] character = new String(bytes, index, length, StandardCharsets.UTF_8).getBytes(StandardCharsets.UTF_8);
@@ -79,7 +110,7 @@ public final class KeyFormat {
 
     private static void appendCharacter(StringBuilder text, byte[] bytes) {
         String character = new String(bytes, StandardCharsets.UTF_8);
-        if (bytes.length > 1 && Color.isPrintable(character.codePointAt(0))) {
+        if (Color.isPrintable(character.codePointAt(0))) {
             text.append(character);
             return;
         }

@@ -144,14 +144,7 @@ final class JsonLinesWriter {
     }
 
     private void writeAscii(String ascii) throws ClientDisconnectedException {
-        if (ascii.length() > buffer.length - position) {
-            writeBytes(ascii.getBytes(StandardCharsets.US_ASCII));
-            return;
-        }
-        // Avoid allocating an array, because this runs several times per key.
-        for (int i = 0; i < ascii.length(); i++) {
-            buffer[position++] = (byte) ascii.charAt(i);
-        }
+        writeBytes(ascii.getBytes(StandardCharsets.ISO_8859_1));
     }
 
     private void writeBytes(byte[] bytes) throws ClientDisconnectedException {

@@ -10,11 +10,13 @@ import io.etcdagent.protocol.InspectLine.InspectHeader;
 import java.time.Duration;
 import java.util.Objects;
 import java.util.Optional;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Reads a key range from one member in pages, all at the revision of the first page. Only one page is in memory at a
- * time.
+ * Reads a key range from one member in pages, all at the revision of the first page. At most two pages are in memory at
+ * a time. If the current page is large, the next one is not prefetched.
  *
  * <p>Only the first page may require a quorum. After that, the member has applied the revision, so the remaining pages
  * use serializable reads.
@@ -22,6 +24,9 @@ import org.jspecify.annotations.Nullable;
 final class KeyScanner {
 
     private static final Duration PAGE_TIMEOUT = Duration.ofSeconds(30);
+
+    /** The share of the maximum page size (1/4) that a page may have for the next one to be prefetched. */
+    private static final int PREFETCH_DIVISOR = 4;
 
     /** Receives the scanned keys in order. */
     @FunctionalInterface
@@ -82,17 +87,27 @@ final class KeyScanner {
     }
 
     /**
-     * Passes every key to the visitor. May be called only once.
+     * Passes every key to the visitor. May be called only once. The next page is fetched while the current one is
+     * visited.
      *
      * @return the number of keys
      */
     long scan(Visitor visitor) throws EtcdException, ClientDisconnectedException {
-        long count = visitPage(visitor);
-        while (!planner.isDone()) {
-            page = read(revision, true, PAGE_TIMEOUT);
+        long count = 0;
+        while (true) {
+            boolean lastPage = planner.isDone();
+            FutureTask<Page> nextPage = new FutureTask<>(() -> read(revision, true, PAGE_TIMEOUT));
+            if (!lastPage && Objects.requireNonNull(page).keys().length() <= maxPageBytes / PREFETCH_DIVISOR) {
+                new Thread(nextPage, "next-page").start();
+            }
             count += visitPage(visitor);
+            if (lastPage) {
+                return count;
+            }
+            // No-op if the prefetch thread has already started the task.
+            nextPage.run();
+            page = await(nextPage);
         }
-        return count;
     }
 
     /**
@@ -106,6 +121,23 @@ final class KeyScanner {
             visitor.visit(entry, current.hasValues());
         }
         return current.keys().entries().size();
+    }
+
+    private static Page await(FutureTask<Page> read) throws EtcdException, ClientDisconnectedException {
+        try {
+            return read.get();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new ClientDisconnectedException("the agent is shutting down");
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof EtcdException failure) {
+                throw failure;
+            }
+            if (e.getCause() instanceof Error error) {
+                throw error;
+            }
+            throw new IllegalStateException("Internal error while reading keys", e.getCause());
+        }
     }
 
     /** Reads the next page. If it is too large, retries with fewer keys, and finally without values. */

@@ -20,7 +20,7 @@ public final class ReadBudget {
 
     /**
      * The maximum number of concurrent reads, derived from the 32 MiB heap. The agent itself needs about 10 MiB, and
-     * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds a page of 2 MiB and 2 MiB
+     * the 3 MiB young generation cannot hold a large page, which leaves 19 MiB. A scan holds 2.5 MiB of pages and 2 MiB
      * of prefix statistics. A lease listing holds less: 2 MiB of IDs, or 1 MiB for a single lease. A snapshot uses
      * negligible memory. A read of the database file holds up to 10 MiB, and counts as two.
      */
