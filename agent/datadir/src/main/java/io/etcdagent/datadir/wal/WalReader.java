@@ -18,6 +18,7 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Deque;
 import java.util.List;
@@ -39,6 +40,14 @@ public final class WalReader implements Closeable {
     /** A byte offset within a segment. */
     @Json
     public record WalPosition(String segment, long offset) {}
+
+    /**
+     * The end of a segment that etcd has completed, from which a later reader can go on.
+     *
+     * @param segments the names of the segments up to there
+     */
+    record Boundary(
+            List<String> segments, int crc, @Nullable Metadata metadata) {}
 
     /** The type of the first record in each segment, which holds the CRC of all preceding records. */
     private static final int CRC_RECORD_TYPE = 4;
@@ -78,6 +87,7 @@ public final class WalReader implements Closeable {
     private WalPosition position = new WalPosition("", 0);
     private boolean finished;
     private @Nullable WalCorruption corruption;
+    private Boundary boundary = new Boundary(List.of(), 0, null);
 
     private WalReader(Path directory, boolean live, List<String> names) {
         this.directory = directory;
@@ -105,6 +115,27 @@ public final class WalReader implements Closeable {
         boolean live = names.subList(Math.max(0, names.size() - 2), names.size()).stream()
                 .anyMatch(name -> locks.isLocked(directory.resolve(name)));
         return new WalReader(directory, live, names.subList(Math.max(0, names.size() - maxSegments), names.size()));
+    }
+
+    /** Skips the segments of an earlier read. Returns false, without an effect, unless the WAL begins with them. */
+    boolean skipTo(Boundary earlier) {
+        List<String> skipped = earlier.segments();
+        if (skipped.isEmpty()
+                || skipped.size() >= remainingSegments.size()
+                || !List.copyOf(remainingSegments).subList(0, skipped.size()).equals(skipped)) {
+            return false;
+        }
+        skipped.forEach(name -> remainingSegments.remove());
+        position = new WalPosition(skipped.get(skipped.size() - 1), 0);
+        setChecksum(earlier.crc());
+        metadata = earlier.metadata();
+        boundary = earlier;
+        return true;
+    }
+
+    /** Returns the latest boundary that the reader has passed. */
+    Boundary boundary() {
+        return boundary;
     }
 
     /** Returns whether a running etcd is using the WAL. */
@@ -147,6 +178,10 @@ public final class WalReader implements Closeable {
                 if (remainingSegments.isEmpty()) {
                     segment.requireZeroTail();
                     finished = true;
+                } else {
+                    List<String> segments = new ArrayList<>(boundary.segments());
+                    segments.add(segment.name);
+                    boundary = new Boundary(segments, lastValidCrc, metadata);
                 }
                 closeSegment();
             } catch (BadRecordException e) {

@@ -107,13 +107,48 @@ public record WalSummary(
         return of(files, locks, limit, record -> {});
     }
 
+    /**
+     * Like {@link #of(MemberFiles, LockTable, TimeLimit)}, but goes on after the segments of an earlier call. The caller must
+     * know that those have not changed.
+     */
+    public static WalSummary resume(MemberFiles files, LockTable locks, TimeLimit limit, Progress progress)
+            throws IOException {
+        return summarize(files, locks, limit, record -> {}, progress);
+    }
+
+    /** What has been learned from the segments that etcd has completed. Empty at first. Not thread-safe. */
+    public static final class Progress {
+        private WalReader.Boundary boundary = new WalReader.Boundary(List.of(), 0, null);
+        private Set<String> snapshotsInLog = Set.of();
+        private WalRecord.@Nullable HardState hardState;
+        private @Nullable Entries entries;
+
+        /** Returns how many segments, from the first, a further read would skip. */
+        public int segmentCount() {
+            return boundary.segments().size();
+        }
+    }
+
     /** Summarizes a WAL and passes each record to {@code visitor}. */
     static WalSummary of(MemberFiles files, LockTable locks, TimeLimit limit, Consumer<WalRecord> visitor)
             throws IOException {
+        return summarize(files, locks, limit, visitor, new Progress());
+    }
+
+    private static WalSummary summarize(
+            MemberFiles files, LockTable locks, TimeLimit limit, Consumer<WalRecord> visitor, Progress progress)
+            throws IOException {
         Builder builder = new Builder(files);
         try (WalReader reader = WalReader.open(files.wal(), locks)) {
+            if (reader.skipTo(progress.boundary)) {
+                builder.restore(progress);
+            }
+            builder.save(reader.boundary(), progress);
             Optional<WalRecord> record = reader.next();
             while (record.isPresent()) {
+                if (reader.boundary().segments().size() > progress.segmentCount()) {
+                    builder.save(reader.boundary(), progress);
+                }
                 builder.add(record.get());
                 visitor.accept(record.get());
                 limit.check();
@@ -152,6 +187,20 @@ public record WalSummary(
                 snapshots.addAll(MemberFiles.listNames(files.snap(), SNAPSHOT_NAME));
                 Collections.reverse(snapshots);
             }
+        }
+
+        void save(WalReader.Boundary boundary, Progress progress) {
+            progress.boundary = boundary;
+            progress.snapshotsInLog = Set.copyOf(snapshotsInLog);
+            progress.hardState = hardState;
+            progress.entries = entries;
+        }
+
+        void restore(Progress progress) {
+            identity = progress.boundary.metadata();
+            snapshotsInLog.addAll(progress.snapshotsInLog);
+            hardState = progress.hardState;
+            entries = progress.entries;
         }
 
         void add(WalRecord record) {

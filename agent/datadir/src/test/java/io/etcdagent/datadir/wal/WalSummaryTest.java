@@ -289,4 +289,30 @@ final class WalSummaryTest {
         assertThrows(NoSuchFileException.class, () -> MemberFiles.of(directory.resolve("none"), Optional.empty()));
         assertThrows(NoSuchFileException.class, () -> MemberFiles.of(directory, Optional.empty()));
     }
+
+    @Test
+    void resume_afterEachChange_equalsWholeRead() throws IOException {
+        MemberFiles files = new MemberFiles(directory, snapshots);
+        WalSummary.Progress progress = new WalSummary.Progress();
+        for (int segment = 0; segment < 4; segment++) {
+            long index = 10L * segment;
+            for (long entry = index + 1; entry <= index + 10; entry++) {
+                wal.put(entry, 1, "k" + entry);
+            }
+            wal.state(1, 0, index + 10);
+            if (segment == 1) {
+                wal.snapshot(15, 1);
+                Files.write(snapshots.resolve("%016x-%016x.snap".formatted(1, 15)), WalWriter.snapshotFile(15, 1));
+            }
+            wal.cut(index + 11).save(PADDING_BYTES);
+            if (segment == 3) {
+                Files.delete(directory.resolve(FIRST_SEGMENT));
+            }
+
+            for (int read = 0; read < 2; read++) {
+                assertEquals(summary(), WalSummary.resume(files, LockTable.system(), () -> {}, progress));
+                assertEquals(Math.min(segment + 1, 3), progress.segmentCount());
+            }
+        }
+    }
 }

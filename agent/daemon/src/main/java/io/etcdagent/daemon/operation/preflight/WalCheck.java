@@ -27,7 +27,8 @@ import org.jspecify.annotations.Nullable;
  * Checks that a running etcd could replay its WAL. etcd reads its WAL only at its start, so it goes on serving after a
  * segment or a snapshot file has been deleted or damaged, and then fails to come back from the next stop.
  *
- * <p>The check reads the whole WAL, so it runs only before a stop. The damage that it has found then belongs to every
+ * <p>The check reads the whole WAL, so it runs only before a stop. A rollout checks each member several times, and reads the
+ * completed segments only once. The damage that it has found then belongs to every
  * preflight, until the files have been repaired or replaced. Thread-safe.
  */
 public final class WalCheck {
@@ -37,12 +38,29 @@ public final class WalCheck {
     /** How often the WAL is read at most, if etcd keeps cutting or purging segments meanwhile. */
     private static final int MAX_READS = 5;
 
+    /** How long a segment that has not changed counts as read. A failing disk changes nothing but its content. */
+    private static final Duration MAX_PROGRESS_AGE = Duration.ofMinutes(5);
+
+    /** What earlier reads have found in the segments that had these fingerprints before them. */
+    private record Reading(WalSummary.Progress progress, List<Fingerprint> segments, Deadline expiry) {
+
+        boolean holdsFor(List<Fingerprint> current) {
+            int count = progress.segmentCount();
+            return !expiry.isExpired()
+                    && count <= Math.min(segments.size(), current.size())
+                    && segments.subList(0, count).equals(current.subList(0, count));
+        }
+    }
+
     /** Damage, with the state of the member and of the directories in which it was found. */
     private record Damage(MemberStatus status, List<Fingerprint> directories, PreflightFinding finding) {}
 
     private final Supplier<Optional<LocalMember>> settings;
     private final Time time;
     private volatile @Nullable Damage damage;
+
+    // Guarded by this.
+    private @Nullable Reading reading;
 
     /**
      * Creates the check without performing any I/O.
@@ -113,6 +131,7 @@ public final class WalCheck {
             if (problem.isEmpty()) {
                 return Optional.empty();
             }
+            reading = null;
             if (deadline.isExpired()) {
                 break;
             }
@@ -128,7 +147,7 @@ public final class WalCheck {
                 List.of()));
     }
 
-    private static Optional<String> findProblem(MemberFiles files, MemberStatus status, Deadline deadline) {
+    private Optional<String> findProblem(MemberFiles files, MemberStatus status, Deadline deadline) {
         // The check of the data reports a WAL that is missing or hidden, or is another member's.
         LocalData data = LocalData.read(files.wal());
         if (data.isAbsent()
@@ -138,11 +157,7 @@ public final class WalCheck {
             return Optional.empty();
         }
         try {
-            WalSummary wal = WalSummary.of(files, LockTable.system(), () -> {
-                if (deadline.isExpired()) {
-                    throw new IOException("timed out");
-                }
-            });
+            WalSummary wal = read(files, deadline);
             return wal.corruptions().stream()
                     .filter(corruption -> corruption.etcdAction() == EtcdAction.REFUSE)
                     .map(WalCorruption::toString)
@@ -158,5 +173,21 @@ public final class WalCheck {
         } catch (IOException e) {
             return Optional.of(FileErrors.describe(e));
         }
+    }
+
+    private WalSummary read(MemberFiles files, Deadline deadline) throws IOException {
+        List<Fingerprint> segments = MemberFiles.segments(files.wal()).stream()
+                .map(name -> Fingerprint.of(files.wal().resolve(name)))
+                .toList();
+        Reading current = reading != null && reading.holdsFor(segments)
+                ? new Reading(reading.progress(), segments, reading.expiry())
+                : new Reading(new WalSummary.Progress(), segments, time.after(MAX_PROGRESS_AGE));
+        reading = current;
+        WalSummary.TimeLimit limit = () -> {
+            if (deadline.isExpired()) {
+                throw new IOException("timed out");
+            }
+        };
+        return WalSummary.resume(files, LockTable.system(), limit, current.progress());
     }
 }

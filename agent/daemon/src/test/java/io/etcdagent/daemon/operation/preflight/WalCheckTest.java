@@ -13,6 +13,8 @@ import io.etcdagent.datadir.testing.WalWriter;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
@@ -22,6 +24,8 @@ import java.util.function.LongSupplier;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class WalCheckTest {
     private static final ClusterView CLUSTER = ClusterFixture.of(3).committed(4).cluster();
@@ -128,5 +132,46 @@ class WalCheckTest {
         check.checkIfChanged(CLUSTER);
 
         assertEquals(Optional.empty(), check.findKnown(CLUSTER));
+    }
+
+    @Test
+    void check_repeated_skipsCompletedSegmentsUntilTheyAreOld() {
+        // The clock is read once for each record.
+        AtomicLong readings = new AtomicLong();
+        AtomicLong nanos = new AtomicLong();
+        WalCheck check = newCheck(() -> {
+            readings.incrementAndGet();
+            return nanos.get();
+        });
+        LongSupplier effort = () -> {
+            readings.set(0);
+            assertEquals(Optional.empty(), check.check(CLUSTER));
+            return readings.get();
+        };
+
+        long whole = effort.getAsLong();
+        assertTrue(effort.getAsLong() < whole);
+        nanos.set(Duration.ofMinutes(6).toNanos());
+        assertTrue(effort.getAsLong() >= whole);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"flip", "truncate", "delete", "flip in last"})
+    void check_walIsDamagedAfterEarlierCheck_refuses(String damage) throws IOException {
+        WalCheck check = newCheck(() -> 0);
+        assertEquals(Optional.empty(), check.check(CLUSTER));
+
+        Path file = damage.equals("flip in last") ? last : first;
+        byte[] bytes = Files.readAllBytes(file);
+        bytes[file.equals(last) ? offsets.get(offsets.size() - 3) - 9 : bytes.length / 2] ^= 1;
+        if (damage.equals("delete")) {
+            Files.delete(file);
+        } else {
+            // Another inode, because a file's time stamp may be too coarse to show a write.
+            byte[] content = damage.equals("truncate") ? Arrays.copyOf(bytes, bytes.length / 2) : bytes;
+            Files.move(Files.write(data.resolve("new"), content), file, StandardCopyOption.REPLACE_EXISTING);
+        }
+
+        assertEquals(Optional.of(Kind.WAL_UNUSABLE), check.check(CLUSTER).map(PreflightFinding::kind));
     }
 }
