@@ -34,9 +34,15 @@ public final class Busctl implements ServiceDefinition.Reader {
     public ServiceDefinition read(UnitName unit) throws SystemdException {
         BusProperties properties = BusProperties.parseAll(
                 run(unit, "call", SERVICE, objectPath(unit), "org.freedesktop.DBus.Properties", "GetAll", "s", ""));
-        BusProperties manager = BusProperties.parseOne(
-                "Environment", run(unit, "get-property", SERVICE, MANAGER_PATH, SERVICE + ".Manager", "Environment"));
-        return ServiceDefinition.of(unit, properties, manager.texts("Environment"), Account::find);
+        return ServiceDefinition.of(unit, properties, readManagerEnvironment(unit), Account::find);
+    }
+
+    /** Returns what the service manager gives to every service, such as this one. It is far quicker than {@link #read}. */
+    public List<String> readManagerEnvironment(UnitName unit) throws SystemdException {
+        return BusProperties.parseOne(
+                        "Environment",
+                        run(unit, "get-property", SERVICE, MANAGER_PATH, SERVICE + ".Manager", "Environment"))
+                .texts("Environment");
     }
 
     /** Escapes the name as sd_bus_path_encode(3) does. systemd loads a unit when its object is first asked for. */

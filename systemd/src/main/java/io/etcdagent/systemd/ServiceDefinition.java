@@ -14,6 +14,7 @@ import java.util.stream.Stream;
  * systemd.service(5)). Specifiers such as {@code %H} are expanded; variables in the command line are not.
  *
  * @param loadState {@code loaded}, or a state such as {@code not-found}, in which case the other properties are empty
+ * @param managerEnvironment the assignments that the service manager gives to every service
  * @param environment the assignments of {@code Environment=}, in order
  * @param environmentFiles the files of {@code EnvironmentFile=}, in order; later assignments override earlier ones
  * @param unsetEnvironment the names and assignments of {@code UnsetEnvironment=}, which are applied last
@@ -31,6 +32,7 @@ import java.util.stream.Stream;
 public record ServiceDefinition(
         UnitName unit,
         String loadState,
+        List<String> managerEnvironment,
         SystemVariables systemVariables,
         List<String> environment,
         List<EnvironmentFileEntry> environmentFiles,
@@ -109,6 +111,7 @@ public record ServiceDefinition(
         return new ServiceDefinition(
                 unit,
                 properties.text("LoadState"),
+                managerEnvironment,
                 SystemVariables.of(properties, managerEnvironment, account),
                 properties.texts("Environment"),
                 properties.structures("EnvironmentFiles").stream()

@@ -74,7 +74,7 @@ public class Platform {
     private static final Path ADAPTED_DROP_IN = Path.of("/etc/systemd/system/etcd-agent.service.d/10-etcd.conf");
     private static final Duration CONNECT_TIMEOUT = Duration.ofSeconds(5);
 
-    private final ServiceDefinition.Reader systemd = new Busctl();
+    private final Busctl systemd = new Busctl();
     private final DefinitionCache definitions = new DefinitionCache(systemd, Path.of("/"));
 
     private final CachedWalReader walReader = new CachedWalReader(LockTable.system(), () -> time().nanos());
@@ -100,8 +100,10 @@ public class Platform {
 
     /** Reads the command and settings of the unit's next start. Callers may execute the program in that command. */
     protected NextStart readNextStart(Deployment deployment) throws UnitException {
-        // Never cached, because no file reveals a 'systemctl set-environment'.
-        NextStart nextStart = discovery(systemd).readNextStart(deployment);
+        // No file reveals a 'systemctl set-environment'.
+        NextStart nextStart = discovery(unit -> definitions.read(
+                        unit, known -> known.managerEnvironment().equals(systemd.readManagerEnvironment(unit))))
+                .readNextStart(deployment);
         // The unit's user may have changed since etcd-agent-adapt ran, and that user may be able to replace the
         // program.
         if (nextStart.user().isPresent() && CurrentUser.isRoot()) {

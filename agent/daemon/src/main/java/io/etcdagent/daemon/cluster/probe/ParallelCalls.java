@@ -8,9 +8,11 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Function;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -36,5 +38,25 @@ public final class ParallelCalls {
             }
         }
         return results;
+    }
+
+    /**
+     * Runs tasks in parallel, none of whose results may be missing.
+     *
+     * @throws IllegalStateException if one fails or is not done in time, or if the thread is interrupted
+     */
+    public static void runAll(ExecutorService executor, Duration timeout, Runnable... tasks) {
+        try {
+            List<Callable<Object>> calls =
+                    Stream.of(tasks).map(Executors::callable).toList();
+            for (Future<Object> result : executor.invokeAll(calls, timeout.toNanos(), TimeUnit.NANOSECONDS)) {
+                result.get();
+            }
+        } catch (ExecutionException e) {
+            throw new IllegalStateException(e.getMessage(), e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new IllegalStateException("The agent is shutting down", e);
+        }
     }
 }

@@ -13,8 +13,7 @@ import org.jspecify.annotations.Nullable;
 
 /**
  * Remembers the definition of a running service, so that no process is started to learn that it has not changed. The
- * definition of a service that is down is never remembered, and neither is the one by which a start is judged.
- * Thread-safe.
+ * definition of a service that is down is never remembered. Thread-safe.
  */
 public final class DefinitionCache implements ServiceDefinition.Reader {
 
@@ -45,6 +44,17 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
 
     @Override
     public ServiceDefinition read(UnitName unit) throws SystemdException {
+        return read(unit, definition -> true);
+    }
+
+    /** Decides whether a definition still holds, although its files have not changed. */
+    @FunctionalInterface
+    public interface Confirmation {
+        boolean confirms(ServiceDefinition remembered) throws SystemdException;
+    }
+
+    /** Like {@link #read(UnitName)}, but asks systemd again unless the remembered definition is confirmed. */
+    public ServiceDefinition read(UnitName unit, Confirmation confirmation) throws SystemdException {
         Entry entry = latest;
         // Taken before the query, so that a concurrent change is noticed next time. That the unit's files are not known
         // yet costs one more query.
@@ -53,7 +63,8 @@ public final class DefinitionCache implements ServiceDefinition.Reader {
         if (entry != null
                 && entry.definition().unit().equals(unit)
                 && entry.inputs().equals(inputs)
-                && entry.process().isAlive()) {
+                && entry.process().isAlive()
+                && confirmation.confirms(entry.definition())) {
             return entry.definition();
         }
         latest = null;

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.operation.comparison;
 
 import io.etcdagent.daemon.cluster.HostContext;
+import io.etcdagent.daemon.cluster.probe.ParallelCalls;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -35,7 +36,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.stream.Stream;
+import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -50,6 +54,9 @@ public final class MemberMeter implements Meter {
     private static final int LARGE_REQUEST_OPERATIONS = 64;
 
     private static final Duration TIMEOUT = Duration.ofSeconds(2);
+
+    /** Outlasts the timeouts of all calls, so that it expires only if a disk hangs. */
+    private static final Duration MEASURE_TIMEOUT = Duration.ofMinutes(2);
 
     /** Bounds the time for URLs that do not answer. */
     private static final int MAX_URLS = 4;
@@ -93,26 +100,37 @@ public final class MemberMeter implements Meter {
             return new Measurement(null, null, listMembers(cluster), alarms, writes, false, null, null);
         }
         Optional<LocalMember> member = host.settings().discover();
-        Optional<NextStart> nextStart = readNextStart();
-        HttpApiProbe apis = new HttpApiProbe(http);
-        boolean hasV2Data = member.filter(apis::hasV2Data).isPresent();
-        List<Probe> probes = new ArrayList<>(writes);
-        probes.addAll(tryClientUrls(cluster, member));
-        member.ifPresent(local -> probes.addAll(tryHttp(local, apis, status.version())));
-        member.flatMap(local -> findRemoteHttpUrl(local.settings(), cluster))
-                .ifPresent(url -> probes.add(tryGet(Kind.REMOTE_HTTP, url, "/version")));
+        List<Probe> urlProbes = new ArrayList<>();
+        List<Probe> httpProbes = new ArrayList<>();
+        AtomicBoolean hasV2Data = new AtomicBoolean();
+        AtomicReference<@Nullable MemberSetup> setup = new AtomicReference<>();
+        AtomicReference<@Nullable Outlook> outlook = new AtomicReference<>();
+        // Each of the three mostly waits, for handshakes or for systemd.
+        ParallelCalls.runAll(
+                host.probeExecutor(),
+                MEASURE_TIMEOUT,
+                () -> urlProbes.addAll(tryClientUrls(cluster, member)),
+                () -> member.ifPresent(local -> {
+                    HttpApiProbe apis = new HttpApiProbe(http);
+                    hasV2Data.set(apis.hasV2Data(local));
+                    httpProbes.addAll(tryHttp(local, apis, status.version()));
+                    findRemoteHttpUrl(local.settings(), cluster)
+                            .ifPresent(url -> httpProbes.add(tryGet(Kind.REMOTE_HTTP, url, "/version")));
+                }),
+                () -> readNextStart().ifPresent(next -> {
+                    next.runningSettings()
+                            .ifPresent(running -> setup.set(MemberSetup.read(next, running, status.version(), salt)));
+                    outlook.set(aim.appliesChanges() ? lookAhead(next) : null);
+                }));
         return new Measurement(
                 status.clusterId().hex(),
                 status.version(),
                 listMembers(cluster),
                 alarms,
-                probes,
-                hasV2Data,
-                nextStart
-                        .flatMap(next -> next.runningSettings()
-                                .map(running -> MemberSetup.read(next, running, status.version(), salt)))
-                        .orElse(null),
-                aim.appliesChanges() ? nextStart.map(this::lookAhead).orElse(null) : null);
+                Stream.of(writes, urlProbes, httpProbes).flatMap(List::stream).toList(),
+                hasV2Data.get(),
+                setup.get(),
+                outlook.get());
     }
 
     private static List<Peer> listMembers(ClusterView cluster) {

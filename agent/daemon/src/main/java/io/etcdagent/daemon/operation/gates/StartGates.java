@@ -130,6 +130,12 @@ public final class StartGates {
                         .allMatch(gate -> gate.is(GateId.SAME_MEMBERS) || gate.is(GateId.DATA_NOT_BEHIND));
     }
 
+    /** Returns how much of the settle time is left, or empty if it is not running. */
+    public Optional<Duration> remainingSettleTime() {
+        return Optional.ofNullable(passingSinceNanos)
+                .map(since -> settleTime.minusNanos(nanoClock.getAsLong() - since));
+    }
+
     private GateView toView(GateId gate, GateResult result) {
         return result.toView(gate, !OVERRIDABLE.contains(gate), overrides);
     }

@@ -282,7 +282,10 @@ public final class MemberStart {
                     Collections.min(List.of(MAX_POLL_INTERVAL, Collections.max(List.of(MIN_POLL_INTERVAL, backoff))));
             // The observation counts toward the interval. An observation that blocked while etcd was starting is
             // already stale.
-            sleeper.await(Collections.max(List.of(Duration.ZERO, interval.minusNanos(time.nanos() - attemptNanos))));
+            Duration delay = interval.minusNanos(time.nanos() - attemptNanos);
+            // The last observation begins as the settle time ends.
+            delay = Collections.min(List.of(delay, gates.remainingSettleTime().orElse(delay)));
+            sleeper.await(Collections.max(List.of(Duration.ZERO, delay)));
         }
     }
 

@@ -69,6 +69,16 @@ class DefinitionCacheTest {
     }
 
     @Test
+    void read_withConfirmation_asksSystemdOnlyIfThatFails() throws Exception {
+        fill();
+
+        cache.read(ETCD, remembered -> true);
+        assertEquals(0, queries);
+        cache.read(ETCD, remembered -> false);
+        assertEquals(1, queries);
+    }
+
+    @Test
     void read_nothingChanged_doesNotAskSystemd() throws Exception {
         fill();
 
