@@ -33,6 +33,7 @@ URL:            %{homepage}
 AutoReqProv:    no
 Requires:       systemd >= 246
 Requires:       util-linux
+Suggests:       iproute
 Conflicts:      %{other_package}
 
 %description

@@ -26,6 +26,23 @@ scenario_apiserver_follows_restore() {
     assert on_host host1 systemctl stop kube-apiserver
 }
 
+# One client writes through the API server, and another watches, while each stop closes the API server's connections.
+scenario_apiserver_outlasts_restarts() {
+    local watcher writer created
+    expected_down=("${cluster_hosts[@]}")
+    assert start_apiserver && assert await 120 kube_request GET /readyz >/dev/null && assert await 30 create_config_map first || return 1
+    kube_request GET "$config_maps?watch=true&resourceVersion=0" --max-time 600 >"$hosts_work/events" &
+    watcher=$!
+    create_config_maps_until "$hosts_work/restarted" >"$hosts_work/writes" &
+    writer=$!
+    restart_thirty_times || return 1
+    touch "$hosts_work/restarted" && wait "$writer"
+    created=$(grep -c created "$hosts_work/writes")
+    log "    $created objects were created, and $(grep -c failed "$hosts_work/writes") requests failed"
+    assert [ "$created" -gt 0 ] && assert await 60 has_watched_all_writes && assert kill -0 "$watcher" || return 1
+    assert on_host host1 systemctl stop kube-apiserver
+}
+
 # The nodes are only objects, so the API server runs on a host that stays up. host3 needs no reboot.
 scenario_apiserver_nodes_are_drained() {
     local name apiserver_host=$admin_host
@@ -76,6 +93,19 @@ kube_request() {
 }
 
 create_config_map() { kube_request POST "$config_maps" -d "{\"metadata\":{\"name\":\"$1\"}}" >/dev/null; }
+
+# create_config_maps_until FILE
+create_config_maps_until() {
+    local number
+    for ((number = 0; number < 10000; number++)); do
+        [ ! -e "$1" ] || return 0
+        if create_config_map "map-$number"; then echo "created map-$number"; else echo "failed map-$number"; fi
+    done
+}
+
+has_watched_all_writes() {
+    [ -z "$(comm -23 <(sed -n 's/^created //p' "$hosts_work/writes" | sort) <(grep -oE 'map-[0-9]+' "$hosts_work/events" | sort -u))" ]
+}
 
 # list_config_maps FIELD: prints the list's resourceVersion or its names, from the API server's cache.
 list_config_maps() {

@@ -32,6 +32,16 @@ scenario_patroni_keeps_running() {
         assert [ "$(sql "$primary_dsn" 'select count(*) from writes')" -ge "$rows" ] && assert for_each_host stop_patroni
 }
 
+# Each stop closes the connections of Patroni's watches.
+scenario_patroni_outlasts_restarts() {
+    local before
+    expected_down=("${cluster_hosts[@]}")
+    assert for_each_host start_patroni && assert await 180 has_two_replicas && assert start_sql_writes && assert await_sql_writes || return 1
+    before=$(describe_postgres)
+    restart_thirty_times && assert postgres_is_undisturbed "$before" || return 1
+    assert on_host host1 systemctl stop sql-writer && assert for_each_host stop_patroni
+}
+
 scenario_patroni_switches_over_for_reboots() {
     local name off_host
     expected_down=("${cluster_hosts[@]}")

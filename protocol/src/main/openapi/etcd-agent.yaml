@@ -1237,7 +1237,7 @@ components:
         id:
           type: string
           description: A stable identifier. New checks may be added.
-          examples: [differences, disk-free, quota-usage, compaction, fragmentation, certificate-expiry, open-files, preflight, restart-pending, start-at-boot, json-gateway, v2-data, v2-api-off, data-location, agent-login, backup-errors, backup-age, backup-schedule, voters, defective-version, guard, other-cluster]
+          examples: [differences, disk-free, quota-usage, compaction, fragmentation, certificate-expiry, open-files, preflight, restart-pending, start-at-boot, json-gateway, v2-data, v2-api-off, data-location, agent-login, backup-errors, backup-age, backup-schedule, voters, defective-version, guard, slow-stop, other-cluster]
         state: { $ref: "#/components/schemas/CheckState" }
         message: { type: string, description: A human-readable result. }
         value: { type: number, format: double, description: The worst measured value. Absent if the check has no numeric value. }
@@ -1484,7 +1484,7 @@ components:
          stale-member-list, unit-state, unique-writes, maintenance, rollout-paused, rollout-unfinished, pending-work, agent-setup,
          agent-down, stale-report, quota-usage, compaction, fragmentation,
          start-at-boot, restart-pending, json-gateway, v2-data, v2-api-off, data-location, agent-login, backup-errors, backup-age,
-         backup-schedule, guard, voters, defective-version, differences]
+         backup-schedule, guard, slow-stop, voters, defective-version, differences]
 
     RecoveryAdvice:
       description: |

@@ -142,6 +142,7 @@ public enum DiagnosisId implements WireEnum {
     BACKUP_AGE,
     BACKUP_SCHEDULE,
     GUARD,
+    SLOW_STOP,
     VOTERS,
     DEFECTIVE_VERSION,
     DIFFERENCES

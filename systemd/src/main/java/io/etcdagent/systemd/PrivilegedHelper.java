@@ -30,7 +30,10 @@ public interface PrivilegedHelper {
     record Client(Path socket, Duration timeout) implements PrivilegedHelper {
 
         private static final String GREETING = "ready\n";
-        private static final int MAX_OUTPUT_BYTES = 4096;
+
+        /** Enough for a list of some 4,000 connections. */
+        private static final int MAX_OUTPUT_BYTES = 256 << 10;
+
         private static final long POLL_INTERVAL_MILLIS = 2;
 
         @Override

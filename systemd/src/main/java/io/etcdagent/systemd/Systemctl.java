@@ -6,6 +6,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.regex.Pattern;
 
 /**
@@ -87,8 +88,14 @@ public final class Systemctl {
      * expires, the job keeps running in systemd.
      */
     public void stop(UnitName unit, Duration stopTimeout) throws SystemdException {
+        stop(unit, stopTimeout, () -> {});
+    }
+
+    /** Like {@link #stop(UnitName, Duration)}, but runs an action once the job is queued. */
+    public void stop(UnitName unit, Duration stopTimeout, Runnable meanwhile) throws SystemdException {
         long startNanos = System.nanoTime();
         request("stop", unit);
+        meanwhile.run();
         try {
             while (true) {
                 Map<String, String> state = show(unit, List.of("Job", "MainPID"));
@@ -122,6 +129,34 @@ public final class Systemctl {
         }
     }
 
+    /** Returns the connections for which the unit's etcd waits in its stop, or empty if that stop has ended. */
+    public Optional<List<ClientConnection>> listConnections(UnitName unit) throws SystemdException {
+        List<String> lines = requestOfConnections("list-connections", unit);
+        if (lines.equals(List.of("ended"))) {
+            return Optional.empty();
+        }
+        List<ClientConnection> connections = new ArrayList<>();
+        for (String line : lines) {
+            connections.add(ClientConnection.parse(line));
+        }
+        return Optional.of(connections);
+    }
+
+    /** Closes the connections of the latest {@link #listConnections}, unless that stop has ended. */
+    public void closeConnections(UnitName unit) throws SystemdException {
+        requestOfConnections("close-connections", unit);
+    }
+
+    /** Returns the lines of the answer. The helper's refusal says all there is to say. */
+    private List<String> requestOfConnections(String verb, UnitName unit) throws SystemdException {
+        String output = send(verb, unit);
+        List<String> lines = output.lines().toList();
+        if (!isSuccess(output)) {
+            throw new SystemdException(lines.stream().findFirst().orElse("the helper has not answered"));
+        }
+        return lines.subList(0, lines.size() - 1);
+    }
+
     /** Returns whether a value of the property {@code Job} denotes a queued or running job. */
     public static boolean isJob(String property) {
         return !property.isEmpty() && !property.equals("0");
@@ -143,16 +178,23 @@ public final class Systemctl {
     }
 
     private void request(String verb, UnitName unit) throws SystemdException {
-        String output;
+        String output = send(verb, unit);
+        if (!isSuccess(output)) {
+            throw explainFailure(verb, unit.value(), output);
+        }
+    }
+
+    private String send(String verb, UnitName unit) throws SystemdException {
         try {
-            output = helper.send(verb, unit);
+            return helper.send(verb, unit);
         } catch (IOException e) {
             throw new SystemdException(
                     "cannot reach the helper that starts and stops units (" + e.getMessage() + ")", e);
         }
-        if (!("\n" + output).endsWith("\nok\n")) {
-            throw explainFailure(verb, unit.value(), output);
-        }
+    }
+
+    private static boolean isSuccess(String output) {
+        return ("\n" + output).endsWith("\nok\n");
     }
 
     private String query(String subject, String... arguments) throws SystemdException {

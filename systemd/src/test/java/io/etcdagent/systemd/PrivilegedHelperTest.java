@@ -73,7 +73,7 @@ class PrivilegedHelperTest {
     })
     void helper_allowedRequest_runsSystemctl(String request, String call) throws IOException {
         assertEquals("ready\nok\n", send(startHelper(), request));
-        assertEquals(call, Files.readString(calls).strip());
+        assertEquals(call, Files.readString(calls).replaceFirst("show .*\n", "").strip());
     }
 
     @ParameterizedTest
@@ -90,6 +90,9 @@ class PrivilegedHelperTest {
                 "stop --job-mode=flush etcd.service",
                 "stop: etcd.service",
                 "restart etcd.service",
+                "list-connections ssh.service",
+                "close-connections etcd-agent-rescue.timer",
+                "close-connections etcd.service 10.0.0.1:22",
                 "mask etcd.service",
                 "start etcd-agent-rescue.service",
                 "start etcd-agent-defragment.service",

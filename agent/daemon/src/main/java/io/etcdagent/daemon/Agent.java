@@ -202,7 +202,12 @@ public final class Agent implements AutoCloseable {
                 CALL_TIMEOUT);
         access.sharedState().addPollTask(invalidValues::checkChanges);
         LocalChecks checks = new LocalChecks(
-                node, preflight.monitor(), backups, guard, host.identity().spelling());
+                node,
+                preflight.monitor(),
+                backups,
+                guard,
+                services.lifecycle(),
+                host.identity().spelling());
         HealthReports reports = HealthReports.create(
                 context, cluster, monitors, checks, operations, rollouts, invalidValues, host.listenerError());
         healthPipeline = HealthPipeline.create(context, cluster, monitors, reports);

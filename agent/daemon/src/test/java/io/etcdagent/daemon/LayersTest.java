@@ -29,7 +29,6 @@ import io.etcdagent.protocol.Step;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
-import java.time.Duration;
 import java.time.Instant;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -226,8 +225,10 @@ class LayersTest {
         noClasses()
                 .that()
                 .doNotHaveSimpleName("MemberLifecycle")
+                .and()
+                .areNotAssignableTo(EtcdUnit.class)
                 .should()
-                .callMethod(EtcdUnit.class, "stop", Duration.class)
+                .accessTargetWhere(member(EtcdUnit.class, "stop"))
                 .check(CLASSES);
     }
 

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.health.resources.Check;
 import io.etcdagent.daemon.health.resources.NodeMonitor;
 import io.etcdagent.daemon.host.spelling.Spelling;
+import io.etcdagent.daemon.operation.MemberLifecycle;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
 import io.etcdagent.daemon.restart.guard.Guard;
 import io.etcdagent.daemon.space.SpacePlanner;
@@ -16,7 +17,12 @@ import java.util.stream.Stream;
 
 /** The components that check this host on their own threads. */
 public record LocalChecks(
-        NodeMonitor node, PreflightMonitor preflight, Backups backups, Guard guard, Spelling spelling) {
+        NodeMonitor node,
+        PreflightMonitor preflight,
+        Backups backups,
+        Guard guard,
+        MemberLifecycle lifecycle,
+        Spelling spelling) {
 
     /** Returns their latest results. Does not block. */
     List<CheckView> latest(ClusterView view) {
@@ -26,7 +32,8 @@ public record LocalChecks(
                         preflight.latestChecks().stream(),
                         preflight.setupWarnings().stream(),
                         backups.checks(spelling).stream(),
-                        Stream.of(guard.check()))
+                        Stream.of(guard.check()),
+                        lifecycle.checkLastStop().stream())
                 .flatMap(Function.identity())
                 .toList();
     }

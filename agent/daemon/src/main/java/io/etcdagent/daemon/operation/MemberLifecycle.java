@@ -19,14 +19,18 @@ import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.gates.PeerConnectivityGate;
 import io.etcdagent.daemon.operation.gates.StartGates;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.ConnectionDrain;
 import io.etcdagent.daemon.operation.member.EtcdStarter;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.member.MemberStart;
 import io.etcdagent.daemon.operation.member.RescueTimerRenewal;
 import io.etcdagent.daemon.operation.member.UnsafeStartException;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
+import io.etcdagent.protocol.HealthReport.CheckState;
+import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationState;
@@ -58,9 +62,11 @@ public final class MemberLifecycle {
     private final AssessmentSource assessor;
     private final EtcdConnections connections;
     private final PeerStreams peerStreams;
+    private final ConnectionDrain.Target drainTarget;
     private final EtcdStarter starter;
     private final Duration verifyTimeout;
     private final Time time;
+    private volatile Optional<String> lastStopDelay = Optional.empty();
 
     public MemberLifecycle(
             LocalEtcd localEtcd,
@@ -68,6 +74,7 @@ public final class MemberLifecycle {
             AssessmentSource assessor,
             EtcdConnections connections,
             PeerStreams peerStreams,
+            ConnectionDrain.Target drainTarget,
             Coordination coordination,
             Duration verifyTimeout,
             Time time) {
@@ -76,6 +83,7 @@ public final class MemberLifecycle {
         this.assessor = assessor;
         this.connections = connections;
         this.peerStreams = peerStreams;
+        this.drainTarget = drainTarget;
         this.starter = new EtcdStarter(localEtcd, coordination.store());
         this.verifyTimeout = verifyTimeout;
         this.time = time;
@@ -127,11 +135,17 @@ public final class MemberLifecycle {
      * Stops the unit, and waits until etcd's ports refuse connections. An inactive unit is no proof: it may be the
      * wrong unit, or a container may outlive it. {@code LayersTest} enforces that there is no other way to stop etcd.
      */
-    public void stopEtcd() throws UnitException, InterruptedException {
+    public void stopEtcd(OperationRun run) throws UnitException, InterruptedException {
         // Read the URLs first. After the stop, only the configured ones are known, which may not be those in use.
         List<URI> urls = localEtcd.listenUrls();
-        try {
-            localEtcd.unit().stop(STOP_TIMEOUT);
+        try (ConnectionDrain drain = new ConnectionDrain(localEtcd, connections, drainTarget, time)) {
+            // Data that is about to be given up gets no further write, which would count as one that is lost.
+            if (!run.checkpoint().plannedState().isChange()
+                    && !run.request().kind().isPartOfRebuild()) {
+                drain.prepare();
+            }
+            localEtcd.unit().stop(STOP_TIMEOUT, drain::run);
+            report(drain, run.events());
         } catch (UnitException e) {
             if (e.kind() == UnitException.Kind.PROCESSES_LEFT) {
                 awaitClosed(urls);
@@ -139,6 +153,29 @@ public final class MemberLifecycle {
             throw e;
         }
         awaitClosed(urls);
+    }
+
+    private void report(ConnectionDrain drain, OperationEvents events) {
+        lastStopDelay = drain.explainDelay();
+        if (drain.closedCount() > 0) {
+            events.reportMinor("closed the connections that kept etcd waiting (" + drain.closedCount() + ")");
+        }
+        lastStopDelay.ifPresent(
+                cause -> events.reportMinor("could not close the connections of etcd's clients: " + cause));
+    }
+
+    /** Returns a check, which is no warning, if this agent could not shorten its last stop. */
+    public Optional<CheckView> checkLastStop() {
+        return lastStopDelay.map(cause -> new CheckView(
+                DiagnosisId.SLOW_STOP.wireName(),
+                CheckState.UNKNOWN,
+                "The last stop was slow, and the agent could not close the connections of etcd's clients: " + cause
+                        + ".",
+                null,
+                null,
+                "count",
+                "etcd waits seven seconds for watches to end, unless the agent can have their connections closed.",
+                List.of()));
     }
 
     private void awaitClosed(List<URI> urls) throws UnitException, InterruptedException {

@@ -12,13 +12,17 @@ import io.etcdagent.daemon.cluster.network.PeerStreams;
 import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.Transaction;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.files.DatabaseSwap;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.ConnectionDrain;
 import io.etcdagent.daemon.operation.member.EtcdctlFactory;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
+import java.util.function.BiFunction;
 import java.util.function.Supplier;
 
 /**
@@ -58,7 +62,7 @@ public record OperationServices(
                 host.unit(),
                 host.connections(),
                 host.settings()::endpoint,
-                () -> findListenUrls(host),
+                () -> findLocalUrls(host, LocalMember::listenUrls),
                 etcdctl,
                 preflight::checkForGate,
                 preflight.examiner(),
@@ -81,6 +85,9 @@ public record OperationServices(
                 assessor,
                 host.connections(),
                 peerStreams,
+                new ConnectionDrain.Target(
+                        () -> findLocalUrls(host, LocalMember::clientListenUrls),
+                        Transaction.begin().delete(host.keys().spaceCheck())),
                 coordination,
                 verifyTimeout,
                 host.time());
@@ -100,11 +107,11 @@ public record OperationServices(
     }
 
     /** Returns etcd's listen URLs, except at addresses that this host no longer has, which another may be using. */
-    private static List<URI> findListenUrls(HostContext host) {
+    private static List<URI> findLocalUrls(HostContext host, BiFunction<LocalMember, URI, List<URI>> listenUrls) {
         URI endpoint = host.settings().endpoint();
         List<URI> urls = host.settings()
                 .current()
-                .map(member -> member.listenUrls(endpoint))
+                .map(member -> listenUrls.apply(member, endpoint))
                 .orElse(List.of(endpoint));
         return urls.stream().filter(host.network()::isLocal).toList();
     }

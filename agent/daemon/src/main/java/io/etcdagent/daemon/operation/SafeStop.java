@@ -405,7 +405,7 @@ public final class SafeStop {
     public Optional<String> stopEtcd() throws OperationAbortedException, InterruptedException {
         Optional<String> failure = Optional.empty();
         try {
-            lifecycle.stopEtcd();
+            lifecycle.stopEtcd(run);
         } catch (UnitException e) {
             log.warn("etcd did not stop cleanly on {}: {}", run.node().label(), e.getMessage());
             if (e.kind() == UnitException.Kind.STILL_LISTENING) {
@@ -473,7 +473,7 @@ public final class SafeStop {
     /** Stops etcd. Unlike {@link #stopEtcd}, aborts the operation on any failure, and does not try to start etcd again. */
     public void stopEtcdOrAbort() throws OperationAbortedException, InterruptedException {
         try {
-            lifecycle.stopEtcd();
+            lifecycle.stopEtcd(run);
         } catch (UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
         }

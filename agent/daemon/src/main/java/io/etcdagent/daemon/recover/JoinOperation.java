@@ -147,7 +147,7 @@ public final class JoinOperation extends MemberReplacement {
             if (!blocked) {
                 data.blockStart(run.id(), "The join is replacing the data.");
             }
-            lifecycle.stopEtcd();
+            lifecycle.stopEtcd(run);
             stoppedEtcd = !host.isEtcdDown();
         } catch (IOException | UnitException e) {
             throw OperationAbortedException.failed("Cannot stop etcd", e);
@@ -323,7 +323,7 @@ public final class JoinOperation extends MemberReplacement {
         if (!restorable) {
             data.blockStart(run.id(), "The join failed, so this host has no member.");
             try {
-                lifecycle.stopEtcd();
+                lifecycle.stopEtcd(run);
             } catch (UnitException e) {
                 // The join must end anyway, because every retry would take the disruption record again.
                 run.reportProgress("cannot stop etcd: " + e.getMessage());

@@ -454,7 +454,7 @@ abstract class MemberReplacement extends ResumableOperation {
             throws RetryLaterException, IOException, InterruptedException {
         data.blockStart(run.id(), reason);
         try {
-            lifecycle.stopEtcd();
+            lifecycle.stopEtcd(run);
         } catch (UnitException e) {
             throw new RetryLaterException("Cannot stop etcd", e);
         }

@@ -466,7 +466,7 @@ public final class RebuildOperation extends ResumableOperation {
             // This is the point of no return.
             restoredData.data().blockStart(oldDataSuffix(), "A rebuild is replacing the data.");
             // A reboot may have started etcd on the new data before the checkpoint was written.
-            lifecycle.stopEtcd();
+            lifecycle.stopEtcd(run);
             // This also completes an installation that a crash has interrupted.
             restoredData.data().installStaged(oldDataSuffix());
             // Arm the timer first, because writing the checkpoint may hang or fail on a faulty disk.

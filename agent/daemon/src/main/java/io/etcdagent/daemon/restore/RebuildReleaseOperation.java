@@ -76,7 +76,7 @@ public final class RebuildReleaseOperation extends Operation {
             // An etcd that still runs on deleted files may have the only copy of its data.
             if (!unit.isDown()
                     && (!lifecycle.mayBeListening() || observer.observe().isInRestartLoop())) {
-                lifecycle.stopEtcd();
+                lifecycle.stopEtcd(run);
             }
         }
     }

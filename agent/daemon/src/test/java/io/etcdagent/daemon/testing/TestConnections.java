@@ -3,6 +3,8 @@ package io.etcdagent.daemon.testing;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.HeldWrite;
+import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.grpc.Credentials;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.grpc.GrpcConnections;
@@ -88,6 +90,11 @@ public final class TestConnections implements EtcdConnections {
     @Override
     public void checkNewConnection(URI endpoint, int padding, Duration timeout) throws EtcdException {
         connections.checkNewConnection(endpoint, padding, timeout);
+    }
+
+    @Override
+    public HeldWrite holdWrite(URI localUrl, Transaction write, Duration timeout) throws EtcdException {
+        return connections.holdWrite(localUrl, write, timeout);
     }
 
     public EtcdConnection to(EtcdProcess member) {

@@ -2,6 +2,9 @@ package io.etcdagent.simulation.etcd;
 
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.HeldWrite;
+import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.KeyValue;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -120,6 +123,11 @@ public final class SimulatedEtcd {
                                         && (node.settings().peerUrl().equals(url)
                                                 || node.endpoint().equals(url)));
                 return open ? PortState.OPEN : PortState.REFUSED;
+            }
+
+            @Override
+            public HeldWrite holdWrite(URI localUrl, Transaction write, Duration timeout) throws EtcdException {
+                return SimulatedHeldWrite.begin(get(localUrl), write, timeout);
             }
 
             @Override

@@ -6,9 +6,11 @@ import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.RescueTimer;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.StoppingEtcd;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
+import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.preflight.EtcdProcessInfo;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -19,9 +21,12 @@ import io.etcdagent.simulation.etcd.EtcdExit;
 import io.etcdagent.simulation.etcd.EtcdNode;
 import io.etcdagent.simulation.etcd.EtcdNode.Phase;
 import io.etcdagent.simulation.etcd.NodeSettings;
+import io.etcdagent.simulation.etcd.SimulatedHeldWrite;
 import io.etcdagent.simulation.filesystem.Content;
 import io.etcdagent.simulation.kernel.Scheduler;
+import io.etcdagent.systemd.ClientConnection;
 import java.io.IOException;
+import java.net.InetSocketAddress;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -30,6 +35,7 @@ import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.BooleanSupplier;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -49,6 +55,17 @@ public final class SimulatedUnit implements EtcdUnit {
         NO,
         ON_FAILURE,
         ALWAYS
+    }
+
+    /** What can keep the agent from closing the connections of a stopping etcd. */
+    public enum StopWork {
+        NONE,
+        COMPUTING,
+        SENDING,
+        /** The response waits in the kernel for a slow client. */
+        QUEUED,
+        /** The kernel does not close connections. */
+        UNSUPPORTED
     }
 
     private final Scheduler scheduler;
@@ -108,6 +125,14 @@ public final class SimulatedUnit implements EtcdUnit {
     private Duration stopDelay = Duration.ZERO;
 
     private long stopStartsAtNanos;
+
+    /** How long etcd waits for its clients' watches in a stop, unless the agent has their connections closed. */
+    private Duration watchDelay = Duration.ZERO;
+
+    /** What a stopping etcd does for the client, and for how long. */
+    private StopWork stopWork = StopWork.NONE;
+
+    private Duration stopWorkDuration = Duration.ZERO;
 
     /** How long the helper takes to pass a stop request on to systemd. It does so even if the agent has died. */
     private Duration helperDelay = Duration.ZERO;
@@ -327,6 +352,17 @@ public final class SimulatedUnit implements EtcdUnit {
         stopDelay = delay;
     }
 
+    /** Has clients keep etcd waiting for the given time in all further stops. */
+    public void delayStopsForWatches(Duration delay) {
+        watchDelay = delay;
+    }
+
+    /** Has etcd do this for the given time at the beginning of all further stops. */
+    public void workDuringStops(StopWork work, Duration duration) {
+        stopWork = work;
+        stopWorkDuration = duration;
+    }
+
     /** Keeps the next stop request in the helper for the given time. */
     public void delayHelper(Duration delay) {
         helperDelay = delay;
@@ -486,13 +522,18 @@ public final class SimulatedUnit implements EtcdUnit {
         if (!stopping && !poweredOff) {
             stopping = true;
             stopStartsAtNanos = scheduler.deadlineAfter(stopDelay);
-            int stopId = ++stopCount;
-            scheduler.schedule(stopDelay.plus(scheduler.randomLogDuration(Duration.ofSeconds(2))), () -> {
-                if (stopping && stopId == stopCount) {
-                    completeStop();
-                }
-            });
+            stopCount++;
+            completeStopAfter(stopDelay.plus(watchDelay));
         }
+    }
+
+    private void completeStopAfter(Duration delay) {
+        int stopId = stopCount;
+        scheduler.schedule(delay.plus(scheduler.randomLogDuration(Duration.ofSeconds(2))), () -> {
+            if (stopping && stopId == stopCount) {
+                completeStop();
+            }
+        });
     }
 
     private void completeStop() {
@@ -594,6 +635,11 @@ public final class SimulatedUnit implements EtcdUnit {
 
     @Override
     public void stop(Duration timeout) throws UnitException {
+        stop(timeout, () -> {});
+    }
+
+    @Override
+    public void stop(Duration timeout, Runnable meanwhile) throws UnitException {
         aboutToStop = true;
         try {
             beforeStop.run();
@@ -617,8 +663,60 @@ public final class SimulatedUnit implements EtcdUnit {
             });
             helperDelay = Duration.ZERO;
         }
-        if (!scheduler.waitUntil(() -> !helperBusy && !stopping, timeout, "await stop") || node.phase() != Phase.DOWN) {
+        Deadline deadline = clock.after(timeout);
+        meanwhile.run();
+        if (!scheduler.waitUntil(() -> !helperBusy && !stopping, deadline.remainingAtMost(timeout), "await stop")
+                || node.phase() != Phase.DOWN) {
             throw new UnitException("etcd is still running after systemctl stop");
+        }
+    }
+
+    @Override
+    public Optional<StoppingEtcd> watchStop() {
+        return Optional.of(new Stopping());
+    }
+
+    /** An etcd with two connections: the agent's held write, and a client that watches. */
+    private final class Stopping implements StoppingEtcd {
+
+        @Override
+        public Optional<List<ClientConnection>> listConnections() throws UnitException {
+            systemctl("list-connections");
+            if (!helperBusy && !stopping) {
+                return Optional.empty();
+            }
+            InetSocketAddress own = SimulatedHeldWrite.ADDRESS;
+            return Optional.of(Stream.of(own, new InetSocketAddress(own.getAddress(), own.getPort() + 1))
+                    .filter(client -> activeState() == ActiveState.DEACTIVATING)
+                    .map(client -> new ClientConnection(
+                            new ClientConnection.Socket(own, client), sentBytes(), is(StopWork.QUEUED) ? 1 << 20 : 0))
+                    .toList());
+        }
+
+        @Override
+        public boolean isIdle() {
+            return !is(StopWork.COMPUTING);
+        }
+
+        private boolean is(StopWork work) {
+            return stopWork == work && scheduler.nanos() - stopStartsAtNanos < stopWorkDuration.toNanos();
+        }
+
+        /** Ten megabytes a second. */
+        private long sentBytes() {
+            long nanos = Math.min(scheduler.nanos() - stopStartsAtNanos, stopWorkDuration.toNanos());
+            return stopWork == StopWork.SENDING ? nanos / 100 : 0;
+        }
+
+        @Override
+        public void closeConnections() throws UnitException {
+            systemctl("close-connections");
+            if (stopWork == StopWork.UNSUPPORTED) {
+                throw new UnitException("the kernel does not close connections");
+            }
+            if (activeState() == ActiveState.DEACTIVATING) {
+                completeStopAfter(Duration.ZERO);
+            }
         }
     }
 

@@ -27,6 +27,15 @@ public interface EtcdConnections extends AutoCloseable {
      */
     default void checkNewConnection(URI endpoint, int padding, Duration timeout) throws EtcdException {}
 
+    /**
+     * Begins a write at a client URL of the local member. The default implementation fails.
+     *
+     * @param timeout the time for the member to accept the call
+     */
+    default HeldWrite holdWrite(URI localUrl, Transaction write, Duration timeout) throws EtcdException {
+        throw new EtcdException(EtcdException.Kind.REFUSED, "these connections cannot hold a write");
+    }
+
     @Override
     void close();
 }

@@ -3,10 +3,13 @@ package io.etcdagent.daemon.etcd.grpc;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdException;
+import io.etcdagent.daemon.etcd.client.HeldWrite;
+import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.net.PortState;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.grpc.ManagedChannel;
+import io.grpc.Metadata;
 import io.grpc.netty.NettyChannelBuilder;
 import io.netty.channel.ChannelOption;
 import io.netty.channel.EventLoopGroup;
@@ -81,7 +84,11 @@ public final class GrpcConnections implements EtcdConnections {
     }
 
     @Override
-    public synchronized EtcdConnection get(URI endpoint) {
+    public EtcdConnection get(URI endpoint) {
+        return getOrCreate(endpoint);
+    }
+
+    private synchronized GrpcEtcdConnection getOrCreate(URI endpoint) {
         return connections.computeIfAbsent(endpoint, this::createConnection);
     }
 
@@ -104,6 +111,22 @@ public final class GrpcConnections implements EtcdConnections {
         } finally {
             channel.close();
         }
+    }
+
+    /** {@inheritDoc} It uses the token of the local endpoint, because a login would take etcd a tenth of a second. */
+    @Override
+    public HeldWrite holdWrite(URI localUrl, Transaction write, Duration timeout) throws EtcdException {
+        Metadata headers = canSendPassword(localUrl)
+                ? getOrCreate(localEndpoint.get()).rpc().currentHeaders()
+                : new Metadata();
+        ManagedChannel channel;
+        try {
+            channel = createChannel(localUrl);
+        } catch (IllegalArgumentException e) {
+            throw new EtcdException(EtcdException.Kind.UNREACHABLE, localUrl + ": " + e.getMessage(), e);
+        }
+        return GrpcHeldWrite.begin(
+                channel, headers, write.toRequest(), new GrpcErrorMapper(localUrl, credentials), timeout);
     }
 
     private GrpcEtcdConnection createConnection(URI endpoint) {

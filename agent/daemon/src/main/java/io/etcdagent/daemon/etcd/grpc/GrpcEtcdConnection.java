@@ -127,6 +127,10 @@ final class GrpcEtcdConnection implements EtcdConnection {
         return channel;
     }
 
+    RpcInvoker rpc() {
+        return rpc;
+    }
+
     @Override
     public MemberList members(Duration timeout) throws EtcdException {
         MemberListRequest request = MemberListRequest.getDefaultInstance();

@@ -203,9 +203,21 @@ final class RpcInvoker {
         if (authToken == null) {
             return channel.get();
         }
+        return ClientInterceptors.intercept(
+                channel.get(), MetadataUtils.newAttachHeadersInterceptor(toHeaders(authToken)));
+    }
+
+    private static Metadata toHeaders(@Nullable String authToken) {
         Metadata headers = new Metadata();
-        headers.put(TOKEN_HEADER, authToken);
-        return ClientInterceptors.intercept(channel.get(), MetadataUtils.newAttachHeadersInterceptor(headers));
+        if (authToken != null) {
+            headers.put(TOKEN_HEADER, authToken);
+        }
+        return headers;
+    }
+
+    /** Returns the headers with the current token, for a call to the same member on another channel. */
+    Metadata currentHeaders() {
+        return toHeaders(token);
     }
 
     /**

@@ -43,6 +43,16 @@ public interface EtcdUnit {
      */
     void stop(Duration timeout) throws UnitException;
 
+    /** Like {@link #stop(Duration)}, but runs an action once the stop is under way, if there is a {@link #watchStop}. */
+    default void stop(Duration timeout, Runnable meanwhile) throws UnitException {
+        stop(timeout);
+    }
+
+    /** Returns the view of the stop that is about to begin, or empty if the service manager offers none. */
+    default Optional<StoppingEtcd> watchStop() throws UnitException {
+        return Optional.empty();
+    }
+
     /**
      * Starts etcd without waiting, after resetting a failed unit. A member without a quorum may never become ready, so
      * callers poll {@link #state}. Does nothing if etcd is running.

@@ -361,9 +361,14 @@ public final class SystemdUnit implements EtcdUnit {
      */
     @Override
     public void stop(Duration timeout) throws UnitException {
+        stop(timeout, () -> {});
+    }
+
+    @Override
+    public void stop(Duration timeout, Runnable meanwhile) throws UnitException {
         String stopOutcome = "systemctl stop succeeded";
         try {
-            systemctl.stop(unit, timeout);
+            systemctl.stop(unit, timeout, meanwhile);
         } catch (SystemdException e) {
             stopOutcome = String.valueOf(e.getMessage());
         }
@@ -373,6 +378,11 @@ public final class SystemdUnit implements EtcdUnit {
                     state.hasEnded() ? UnitException.Kind.PROCESSES_LEFT : UnitException.Kind.OTHER,
                     unit + " is still " + state.describe() + " with main PID " + state.mainPid() + ": " + stopOutcome);
         }
+    }
+
+    @Override
+    public Optional<StoppingEtcd> watchStop() throws UnitException {
+        return Optional.of(StoppingService.find(unit, systemctl, controlGroups));
     }
 
     @Override

@@ -111,7 +111,7 @@ public final class LeaveOperation extends MembershipOperation {
                             + run.checkpoint().startedAt() + ".");
             // A previous operation may have left the timer armed.
             run.timerRenewal().disarm();
-            lifecycle.stopEtcd();
+            lifecycle.stopEtcd(run);
             String suffix = run.checkpoint().oldDataSuffix();
             data.moveAside(suffix);
             oldData = data.findMovedAside(suffix);

@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
+import io.etcdagent.daemon.etcd.client.HeldWrite;
 import io.etcdagent.daemon.etcd.client.RecordingWatchListener;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.LeaseId;
@@ -369,5 +370,20 @@ class AuthenticationIT {
         Files.write(files.cert().orElseThrow(), Files.readAllBytes(source.certificate()));
         Files.write(files.key().orElseThrow(), Files.readAllBytes(source.key()));
         clock.addAndGet(Duration.ofSeconds(2).toNanos());
+    }
+
+    @Test
+    void holdWrite_afterLogin_usesItsToken() throws Exception {
+        try (TestConnections connections =
+                TestConnections.plain(login("root", "root-password")).withLocalMember(member())) {
+            connections.to(member()).get(KEY, TIMEOUT);
+
+            try (HeldWrite write = connections.holdWrite(
+                    member().clientUrl(), Transaction.begin().put("/held", "value"), TIMEOUT)) {
+                write.complete(TIMEOUT);
+            }
+
+            assertTrue(connections.to(member()).get("/held", TIMEOUT).isPresent());
+        }
     }
 }

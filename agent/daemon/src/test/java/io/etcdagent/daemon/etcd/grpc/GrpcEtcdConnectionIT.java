@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.client.EtcdException.Kind;
+import io.etcdagent.daemon.etcd.client.HeldWrite;
 import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.KvHash;
@@ -22,9 +23,11 @@ import io.etcdagent.daemon.testing.TestConnections;
 import io.etcdagent.testkit.Await;
 import io.etcdagent.testkit.EtcdProcess;
 import io.etcdagent.testkit.LocalCluster;
+import java.net.URI;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
@@ -196,5 +199,27 @@ class GrpcEtcdConnectionIT {
                 "transaction was refused: etcdserver: duplicate key given in txn request ("
                         + connection().endpoint() + ")",
                 e.getMessage());
+    }
+
+    @Test
+    void holdWrite_takesEffectOnlyWhenCompleted() throws EtcdException {
+        String key = "/held-write";
+        try (HeldWrite write = connections.holdWrite(
+                cluster.member(0).clientUrl(), Transaction.begin().put(key, "value"), TIMEOUT)) {
+            assertTrue(write.clientAddress().getPort() > 0);
+            assertEquals(Optional.empty(), connection().get(key, TIMEOUT));
+            assertTrue(write.isOpen());
+
+            write.complete(TIMEOUT);
+
+            assertEquals("value", connection().get(key, TIMEOUT).orElseThrow().value());
+        }
+    }
+
+    @Test
+    void holdWrite_nothingListens_isUnreachable() {
+        assertEquals(
+                Kind.UNREACHABLE,
+                errorKind(() -> connections.holdWrite(URI.create("http://127.0.0.1:1"), Transaction.begin(), TIMEOUT)));
     }
 }

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
+import io.etcdagent.daemon.etcd.client.Transaction;
 import io.etcdagent.daemon.etcd.grpc.Credentials;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.net.Network;
@@ -40,6 +41,7 @@ import io.etcdagent.daemon.operation.comparison.FixedMeter;
 import io.etcdagent.daemon.operation.comparison.Measurement;
 import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.daemon.operation.member.ClusterObserver;
+import io.etcdagent.daemon.operation.member.ConnectionDrain;
 import io.etcdagent.daemon.operation.member.LocalEtcd;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
@@ -115,7 +117,15 @@ public final class TestEngine {
                 new DisruptionRecord(etcd, EngineFixture.KEYS, fixture.callTimeout()),
                 store);
         this.lifecycle = new MemberLifecycle(
-                localEtcd, observer, ASSESSOR, connections, view -> List.of(), coordination, TIMEOUT, time);
+                localEtcd,
+                observer,
+                ASSESSOR,
+                connections,
+                view -> List.of(),
+                new ConnectionDrain.Target(List::of, Transaction.begin()),
+                coordination,
+                TIMEOUT,
+                time);
     }
 
     public TestEngine withConfiguredMember(ConfiguredMember member) {
