@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The variants and the large database that comparison.sh and large.sh share. Sourced after lib.sh. The script sets $rounds,
+# The variants and the large database that the benchmarks on test hosts share. Sourced after lib.sh. The script sets $rounds,
 # $mib, and $disk, which is a directory on a real disk.
 # shellcheck disable=SC2154 # variables are set by lib.sh and by the script
 
@@ -52,20 +52,23 @@ mount_disk() {
 
 # restore_database HOST: creates the member's data directory from the generated database.
 restore_database() {
-    local host_root
+    local host_root tool=$etcd_binaries/etcdutl
     host_root=$(host_root "$1")
+    [ -x "$tool" ] || tool=$(etcd_directory 3.4)/etcdctl
     echo "ETCD_QUOTA_BACKEND_BYTES=$((8 << 30))" >>"$host_root/etc/default/etcd"
-    "$(etcd_directory 3.4)/etcdctl" snapshot restore "$disk/generated.db" --skip-hash-check --name "$1" \
+    "$tool" snapshot restore "$disk/generated.db" --skip-hash-check --name "$1" \
         --initial-cluster "$(member_settings "$1" | sed -n 's/^ETCD_INITIAL_CLUSTER=//p')" \
         --initial-advertise-peer-urls "https://$(host_address "$1"):2380" \
         --data-dir "$host_root$(data_directory)" >"$hosts_work/restore.out" 2>&1 || { cat "$hosts_work/restore.out" >&2; return 1; }
     chroot "$host_root" chown -R etcd: "$(data_directory)"
 }
 
+# create_large_database [VALUE_BYTES]
+# shellcheck disable=SC2120 # one script passes the size
 create_large_database() {
     log "Creating a database of $mib MiB"
     # A tmpfs gets half of the memory by default, but this one holds two databases and a backup.
-    mount -o remount,size=80% "$hosts_work" && mount_disk && python3 "$here/write-database.py" "$disk/generated.db" "$mib" && for_each_host restore_database &&
+    mount -o remount,size=80% "$hosts_work" && mount_disk && python3 "$here/write-database.py" "$disk/generated.db" "$mib" "$@" && for_each_host restore_database &&
         rm "$disk/generated.db"
 }
 
@@ -74,6 +77,8 @@ disable_rehearsal() {
     on_host "$1" sh -c 'rm /etc/etcd-agent/backup.d/rehearsal && cd /var/lib/etcd-agent &&
         install -d -m 0700 -o etcd backups && install -o etcd /dev/null backups/rehearsal'
 }
+
+log_peak_memory() { log "Peak RSS of the agent on $1: $(on_host "$1" sed -n 's/^VmHWM:\s*//p' "/proc/$(main_pid "$1" etcd-agent)/status")"; }
 
 delete_snapshots() { on_host "$subject" find /srv /var/lib/etcd-agent -name '*.db' -delete; }
 

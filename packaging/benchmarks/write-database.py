@@ -1,9 +1,10 @@
 #!/usr/bin/env python3
-"""usage: write-database.py FILE MIB
+"""usage: write-database.py FILE MIB [VALUE_BYTES]
 
-Writes an etcd database with a key for every 4 KiB, for 'etcdctl snapshot restore --skip-hash-check'. This takes seconds per GiB,
-whereas writing the keys to a cluster takes minutes. The file format is that of bbolt.
+Writes an etcd database for 'etcdctl snapshot restore --skip-hash-check'. By default, it has a key for every 4 KiB. This takes
+seconds per GiB, whereas writing the keys to a cluster takes minutes. The file format is that of bbolt.
 """
+import base64
 import os
 import struct
 import sys
@@ -12,9 +13,10 @@ PAGE_BYTES = 4096
 HEADER_BYTES = 16
 ELEMENT_BYTES = 16
 BRANCH, LEAF, META = 1, 2, 4
-VALUE = os.urandom(4000)
-KEYS_PER_LEAF = 4
-PAGES_PER_LEAF = 4
+# What an entry takes besides its value.
+ENTRY_BYTES = 70
+# bbolt splits no leaf with fewer keys.
+MIN_KEYS_PER_LEAF = 4
 CHILDREN_PER_BRANCH = 100
 
 
@@ -22,11 +24,11 @@ def varint(number):
     return bytes([number]) if number < 0x80 else bytes([number & 0x7F | 0x80]) + varint(number >> 7)
 
 
-def entry(revision):
+def entry(revision, value):
     """Returns a revision and the mvccpb.KeyValue that it created."""
     key = b"/large/%09d" % revision
     fields = [b"\x0a", varint(len(key)), key, b"\x10", varint(revision), b"\x18", varint(revision), b"\x20\x01"]
-    return struct.pack(">QcQ", revision, b"_", 0), b"".join([*fields, b"\x2a", varint(len(VALUE)), VALUE])
+    return struct.pack(">QcQ", revision, b"_", 0), b"".join([*fields, b"\x2a", varint(len(value)), value])
 
 
 def write_page(file, page_type, count, body):
@@ -61,12 +63,15 @@ def write_meta(file, root, page_count, transaction):
     write_page(file, META, 0, meta + struct.pack("<Q", fnv))
 
 
-def main(path, mib):
+def main(path, mib, value_bytes="4000"):
+    value = base64.b64encode(os.urandom(int(value_bytes)))[: int(value_bytes)]
+    keys = max(MIN_KEYS_PER_LEAF, (PAGE_BYTES - HEADER_BYTES) // (ENTRY_BYTES + len(value)))
+    leaf_pages = -(-(HEADER_BYTES + keys * (ENTRY_BYTES + len(value))) // PAGE_BYTES)
     with open(path, "wb", buffering=1 << 20) as file:
         file.seek(2 * PAGE_BYTES)
-        leaves = (int(mib) << 20) // (PAGES_PER_LEAF * PAGE_BYTES)
+        leaves = max(1, (int(mib) << 20) // (leaf_pages * PAGE_BYTES))
         nodes = [
-            write_node(file, LEAF, [entry(2 + leaf * KEYS_PER_LEAF + index) for index in range(KEYS_PER_LEAF)])
+            write_node(file, LEAF, [entry(2 + leaf * keys + index, value) for index in range(keys)])
             for leaf in range(leaves)
         ]
         while len(nodes) > 1:
@@ -80,6 +85,6 @@ def main(path, mib):
 
 
 if __name__ == "__main__":
-    if len(sys.argv) != 3:
+    if len(sys.argv) not in (3, 4):
         sys.exit(__doc__)
     main(*sys.argv[1:])

@@ -2,10 +2,12 @@
 //
 // Behaves like a busy Kubernetes API server until SIGTERM: it writes, reads, watches and holds leases, whether or not earlier
 // requests have been answered. It uses etcd's own client with its defaults, which spreads the requests over the members that are
-// connected, and repeats no write that a member has received.
+// connected, and repeats no write that a member has received. Like each of Kubernetes' resources, each watch has a client of its
+// own, and at first each member serves an equal share of them.
 //
 // Prints "ready" once every member has answered, and measures from then on. At the end, saves the acknowledged keys in KEYS_FILE,
-// and prints the numbers of requests, failed requests, slow requests, lost leases and missed events.
+// and prints the numbers of requests, failed requests, slow requests, lost leases, missed events and ended watches, and the seconds for
+// which a member was away.
 package main
 
 import (
@@ -22,6 +24,8 @@ import (
 	"go.etcd.io/etcd/client/pkg/v3/transport"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/backoff"
 )
 
 const (
@@ -33,6 +37,7 @@ const (
 	// The default of etcdctl's --command-timeout.
 	requestTimeout = 5 * time.Second
 	slowRequest    = time.Second
+	probeInterval  = 20 * time.Millisecond
 	// How long the events of the last writes may take.
 	eventTimeout = 30 * time.Second
 )
@@ -43,6 +48,8 @@ type results struct {
 	errors, watchErrors        map[string]int
 	acknowledged               []string
 	watched                    map[string]bool
+	// The longest time in which each member has answered no read.
+	away map[string]time.Duration
 }
 
 func (r *results) update(change func()) {
@@ -70,7 +77,7 @@ func check(err error) {
 }
 
 // connect returns once the client is connected to every member.
-func connect(certificates string, urls []string) *clientv3.Client {
+func connect(certificates string, urls []string, options ...grpc.DialOption) *clientv3.Client {
 	files := transport.TLSInfo{
 		TrustedCAFile: certificates + "/ca.pem",
 		CertFile:      certificates + "/client.pem",
@@ -78,7 +85,7 @@ func connect(certificates string, urls []string) *clientv3.Client {
 	}
 	tls, err := files.ClientConfig()
 	check(err)
-	client, err := clientv3.New(clientv3.Config{Endpoints: urls, TLS: tls, Logger: zap.NewNop()})
+	client, err := clientv3.New(clientv3.Config{Endpoints: urls, TLS: tls, DialOptions: options, Logger: zap.NewNop()})
 	check(err)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
@@ -127,6 +134,27 @@ func holdLease(client *clientv3.Client, r *results) {
 	}()
 }
 
+// probe reads from one member until the context ends. It connects again at once, where gRPC would wait for a second or more.
+func probe(until context.Context, certificates, url string, r *results) {
+	retries := backoff.Config{BaseDelay: probeInterval, Multiplier: 1, MaxDelay: probeInterval}
+	client := connect(certificates, []string{url}, grpc.WithConnectParams(grpc.ConnectParams{Backoff: retries, MinConnectTimeout: time.Second}))
+	go func() {
+		for answered := time.Now(); until.Err() == nil; time.Sleep(probeInterval) {
+			ctx, cancel := context.WithTimeout(until, slowRequest)
+			_, err := client.Get(ctx, "/")
+			cancel()
+			r.update(func() {
+				if gap := time.Since(answered); gap > r.away[url] {
+					r.away[url] = gap
+				}
+			})
+			if err == nil {
+				answered = time.Now()
+			}
+		}
+	}()
+}
+
 // repeat begins a request at every interval until the context ends, and then waits for the last ones.
 func repeat(until context.Context, interval time.Duration, r *results, request func(context.Context, int) error) {
 	var pending sync.WaitGroup
@@ -154,15 +182,20 @@ func repeat(until context.Context, interval time.Duration, r *results, request f
 func main() {
 	certificates, prefix, keysFile, urls := os.Args[1], os.Args[2], os.Args[3], os.Args[4:]
 	client := connect(certificates, urls)
-	r := &results{errors: map[string]int{}, watchErrors: map[string]int{}, watched: map[string]bool{}}
+	r := &results{errors: map[string]int{}, watchErrors: map[string]int{}, watched: map[string]bool{}, away: map[string]time.Duration{}}
 	directory := func(number int) string { return fmt.Sprint(prefix, number%watchCount, "/") }
 	for number := 0; number < watchCount; number++ {
-		watch(client, directory(number), r)
-	}
-	for number := 0; number < leaseCount; number++ {
-		holdLease(client, r)
+		watcher := connect(certificates, []string{urls[number%len(urls)]})
+		watch(watcher, directory(number), r)
+		if number < leaseCount {
+			holdLease(watcher, r)
+		}
+		watcher.SetEndpoints(urls...)
 	}
 	terminated, _ := signal.NotifyContext(context.Background(), syscall.SIGTERM)
+	for _, url := range urls {
+		probe(terminated, certificates, url, r)
+	}
 	fmt.Println("ready")
 
 	readsEnded := make(chan struct{})
@@ -186,7 +219,7 @@ func main() {
 		time.Sleep(100 * time.Millisecond)
 	}
 
-	missed, failed := r.missedEvents(), 0
+	missed, failed, ended, away := r.missedEvents(), 0, 0, 0.0
 	r.Lock()
 	check(os.WriteFile(keysFile, []byte(strings.Join(r.acknowledged, "\n")+"\n"), 0o644))
 	for message, count := range r.errors {
@@ -195,6 +228,10 @@ func main() {
 	}
 	for message, count := range r.watchErrors {
 		fmt.Fprintf(os.Stderr, "  %d watches ended: %s\n", count, message)
+		ended += count
 	}
-	fmt.Println(r.requests, failed, r.slow, r.lostLeases, missed)
+	for _, gap := range r.away {
+		away += gap.Seconds() / float64(len(urls))
+	}
+	fmt.Printf("%d %d %d %d %d %d %.2f\n", r.requests, failed, r.slow, r.lostLeases, missed, ended, away)
 }

@@ -15,10 +15,12 @@ TITLES = {
     "slow": "Slower than 1 s",
     "leases": "Lost leases",
     "events": "Missed events",
+    "watches": "Ended watches",
     "elections": "Elections",
+    "away": "Member away",
     "seconds": "Duration",
 }
-UNITS = {"seconds": " s"}
+UNITS = {"away": " s", "seconds": " s"}
 AGENT_COLOR, OTHER_COLOR, TEXT_COLOR = "#4c9be8", "#b8bfc7", "#1f2328"
 
 
@@ -37,7 +39,7 @@ def values(rounds, column):
 
 
 def format_number(number, column):
-    return f"{number:,.1f}" if column == "seconds" else f"{number:,g}"
+    return f"{number:,.1f}" if column in UNITS else f"{number:,g}"
 
 
 def format_median(rounds, column):
@@ -48,7 +50,7 @@ def format_cells(rounds, baseline, column):
     """Returns the median with its range, and for a time also its ratio to the baseline."""
     low, high = (format_number(extreme(values(rounds, column)), column) for extreme in (min, max))
     cells = [format_median(rounds, column) + ("" if low == high else f" ({low}–{high})")]
-    if column in UNITS:
+    if column == "seconds":
         ratio = median(values(rounds, column)) / median(values(baseline, column))
         cells.append("" if rounds is baseline else f"{ratio:.2f}")
     return cells
@@ -82,8 +84,8 @@ def draw_chart(caption, tasks, path):
     # With a fixed salt and no date, the same results give the same file.
     matplotlib.rcParams.update({"svg.hashsalt": "comparison", "font.size": 10, "text.color": TEXT_COLOR})
     # The background is opaque, so that the chart is readable on a dark page too.
-    figure = Figure(figsize=(13, 6.5), facecolor="white")
-    panels = figure.subplots(1, len(TITLES), sharey=True, gridspec_kw=dict(left=0.23, right=0.98, top=0.92, bottom=0.12, wspace=0.75))
+    figure = Figure(figsize=(16, 7.5), facecolor="white")
+    panels = figure.subplots(1, len(TITLES), sharey=True, gridspec_kw=dict(left=0.19, right=0.98, top=0.92, bottom=0.12, wspace=0.75))
     margin = blended_transform_factory(figure.transFigure, panels[0].transData)
     y = 0
     for task, contenders in tasks.items():
