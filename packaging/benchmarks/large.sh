@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures backups, recoveries and checks of a large database against etcdctl and openssl. See --help.
+# Measures recoveries of a large database, and what reading it costs etcd, against etcdctl. See --help.
 set -uo pipefail
 here=$(dirname "$0")
 # shellcheck source=packaging/tests/hosts/variables.sh
@@ -19,11 +19,9 @@ parts, or all of them. Each pair of commands runs in alternating order for three
 
 With an empty database, on 3 to 7 hosts (--hosts):
   idle      the agent's memory, a minute after its start
-  health    twenty runs of etcd-agentctl health, and of etcdctl endpoint health --cluster
   restart   etcd-agentctl rolling-restart --settle 0, and systemctl stop and start, host by host
 With a database of 1024 MiB (--mib), which has a million keys at 4096 MiB:
   backup    etcd-agentctl backup now, and etcdctl snapshot save, while a client writes 100 keys per second
-  check     etcd-agentctl db check, and openssl sha256
   prefixes  etcd-agentctl prefixes, and etcdctl get --keys-only, while a client writes 40 keys per second
   recover   etcd-agentctl recover --settle 0, and a member replacement with etcdctl, with and without a snapshot first
 
@@ -60,12 +58,8 @@ prepare_cluster() {
 }
 
 variant_baseline() { variant_backup; }
-variant_check() { ctl "$subject" db check --file "$snapshot_file"; }
-variant_sha256() { on_host "$subject" openssl sha256 "$snapshot_file"; }
 variant_prefixes() { ctl "$subject" prefixes && ! grep -q 'not measured' "$hosts_work/variant.out"; }
 variant_keys() { host_etcdctl "$subject" "$subject" --command-timeout 10m get --prefix /large/ --keys-only >/dev/null; }
-variant_health() { repeat 20 ctl host1 health; }
-variant_endpoints() { repeat 20 host_etcdctl host1 host1 endpoint health --cluster; }
 variant_recover() { ctl "$subject" recover -y --settle 0 --reason 'benchmark'; }
 variant_baseline_recover() { variant_recover; }
 variant_script() { host_etcdctl "$subject" "$donor" snapshot save "$snapshot_file" && variant_bare_script; }
@@ -78,12 +72,6 @@ variant_bare_script() {
         on_host "$subject" sed -i 's/^\(ETCD_INITIAL_CLUSTER_STATE\)=.*/\1=existing/' /etc/default/etcd &&
         on_host "$subject" sh -c 'systemctl reset-failed etcd; systemctl start --no-block etcd' &&
         await 1800 promote_subject && await 600 member_is_healthy "$subject"
-}
-
-# repeat COUNT COMMAND…
-repeat() {
-    local i
-    for ((i = 0; i < $1; i++)); do "${@:2}" || return 1; done
 }
 
 promote_subject() { host_etcdctl "$subject" "$(leader_host)" member promote "$(member_id "$subject")"; }
@@ -202,7 +190,6 @@ run_empty_parts() {
         sleep 70
         for_each_host agent_memory_mib VmRSS >"$results/results-idle"
     fi
-    ! is_selected health || alternate measure_restart health endpoints
     if is_selected restart; then
         # Warm-up: the first rollout after the installation is slower.
         variant_rollout || die "the rollout failed: $(cat "$hosts_work/variant.out")"
@@ -218,10 +205,6 @@ run_large_parts() {
         [ $((rounds % 2)) = 1 ] || switch_package "$agent_package"
     elif is_selected backup; then
         alternate measure_snapshot backup save
-    fi
-    if is_selected check; then
-        on_host "$subject" test -e "$snapshot_file" || variant_save >/dev/null 2>&1 || die "cannot save a snapshot"
-        alternate measure check sha256
     fi
     delete_snapshots
     ! is_selected prefixes || alternate measure_inspection prefixes keys
@@ -240,7 +223,7 @@ print_value() { printf '%-60s %6s   %s\n' "$1" "$2" "$(compare_to_target "$2" "$
 print_summary() {
     local variant
     printf '\nMedians of %s, with a database of %s MiB\n' "$rounds" "$mib"
-    for variant in backup baseline save check sha256 prefixes keys recover baseline_recover script bare_script health endpoints rollout loop; do
+    for variant in backup baseline save prefixes keys recover baseline_recover script bare_script rollout loop; do
         [ ! -e "$results/results-$variant" ] || printf '%-16s %8s s\n' "$variant" "$(median <"$results/results-$variant")"
     done
     compare 'time, backup now vs. etcdctl snapshot save' backup save 1.2
@@ -251,8 +234,6 @@ print_summary() {
     compare 'time, recover vs. the baseline package' recover baseline_recover 0.6
     compare 'time, recover vs. script with a snapshot' recover script 0.8
     compare 'time, recover vs. script without a snapshot' recover bare_script 1.2
-    compare 'time, health vs. etcdctl endpoint health' health endpoints 1
-    compare 'time, db check vs. openssl sha256' check sha256 3
     compare 'p99 write latency, backup now vs. etcdctl snapshot save' backup-p99 save-p99 1
     compare 'time, rolling restart vs. shell loop' rollout loop 1.5
     [ ! -e "$results/peak-memory" ] || print_value 'peak RSS, MiB' "$(sort -n "$results/peak-memory" | tail -n 1)" 80
@@ -270,18 +251,18 @@ main() {
             --rounds) rounds=${2:-}; [ "$rounds" -ge 1 ] 2>/dev/null || die "--rounds needs a number"; shift 2 ;;
             --profile) profile_directory=${2:-}; mkdir -p "$profile_directory" || die "--profile needs a directory"; shift 2 ;;
             --baseline) baseline_package=${2:-}; [ -f "$baseline_package" ] || die "--baseline needs a .deb"; shift 2 ;;
-            idle | health | restart | backup | check | prefixes | recover) parts+=("$1"); shift ;;
+            idle | restart | backup | prefixes | recover) parts+=("$1"); shift ;;
             *) usage >&2; exit 2 ;;
         esac
     done
-    [ ${#parts[@]} -gt 0 ] || parts=(idle health restart backup check prefixes recover)
+    [ ${#parts[@]} -gt 0 ] || parts=(idle restart backup prefixes recover)
     [ -z "$profile_directory" ] || has_command perf || die "--profile requires perf (Debian: linux-perf)"
     disk=$(mktemp -d /var/tmp/etcd-agent-disk.XXXXXX)
     results=$disk/results
     trap 'rm -rf "$disk"' EXIT
     mkdir "$results"
-    if is_selected idle || is_selected health || is_selected restart; then with_cluster "$hosts" true run_empty_parts || exit 1; fi
-    if is_selected backup || is_selected check || is_selected prefixes || is_selected recover; then
+    if is_selected idle || is_selected restart; then with_cluster "$hosts" true run_empty_parts || exit 1; fi
+    if is_selected backup || is_selected prefixes || is_selected recover; then
         with_cluster 3 create_large_database run_large_parts || exit 1
     fi
     print_summary
