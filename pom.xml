@@ -5,7 +5,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.etcdagent</groupId>
   <artifactId>etcd-agent-parent</artifactId>
-  <version>0.6.0</version>
+  <version>0.7.0-SNAPSHOT</version>
   <packaging>pom</packaging>
   <name>etcd-agent</name>
   <description>Keeps etcd members healthy on systemd hosts and restarts them one at a time.</description>
