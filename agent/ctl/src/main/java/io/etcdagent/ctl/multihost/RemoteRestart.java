@@ -24,6 +24,7 @@ import java.lang.ProcessBuilder.Redirect;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
@@ -113,10 +114,20 @@ final class RemoteRestart implements ClusterRestart.Login {
 
     /** Refuses unless each host has the command and lets the caller run the local form. Its gates may still fail. */
     void checkHosts() throws CommandException, IOException, InterruptedException {
-        for (ConnectedAgent agent : agents) {
-            if (agent.host().ssh().isPresent() && !interruption.isRequested()) {
-                check(agent);
+        Map<ConnectedAgent, Process> dryRuns = new LinkedHashMap<>();
+        try {
+            for (ConnectedAgent agent : agents) {
+                if (agent.host().ssh().isPresent()) {
+                    dryRuns.put(agent, startDryRun(agent.host()));
+                }
             }
+            for (Map.Entry<ConnectedAgent, Process> dryRun : dryRuns.entrySet()) {
+                if (!interruption.isRequested()) {
+                    check(dryRun.getKey(), dryRun.getValue());
+                }
+            }
+        } finally {
+            dryRuns.values().forEach(Process::destroy);
         }
     }
 
@@ -157,12 +168,11 @@ final class RemoteRestart implements ClusterRestart.Login {
         return new String(process.getInputStream().readNBytes(MAX_OUTPUT_BYTES), StandardCharsets.UTF_8);
     }
 
-    private void check(ConnectedAgent agent) throws CommandException, IOException, InterruptedException {
+    private void check(ConnectedAgent agent, Process process)
+            throws CommandException, IOException, InterruptedException {
         AgentHost host = agent.host();
-        Process process = startDryRun(host);
         Notice refusal = Notice.of(task.name() + " refused because of " + host.name() + ". Nothing was stopped.");
         if (!process.waitFor(CHECK_TIMEOUT.toSeconds(), TimeUnit.SECONDS)) {
-            process.destroy();
             throw CommandException.refused(refusal.withDetail("The dry run there timed out."));
         }
         String output = readOutput(process);

@@ -32,9 +32,6 @@ import org.jspecify.annotations.Nullable;
  */
 public final class ClusterRestart {
 
-    /** Slow enough for a firewall that limits new SSH connections. */
-    private static final Duration BOOT_POLL_INTERVAL = Duration.ofSeconds(6);
-
     private static final Duration REPORT_INTERVAL = Duration.ofMinutes(2);
 
     /** The way to the listed hosts. */
@@ -254,7 +251,13 @@ public final class ClusterRestart {
         String name = agent.node().memberName();
         Duration deadline = console.elapsed().plus(EventFollower.RECONNECT_TIMEOUT);
         Duration nextReport = console.elapsed().plus(REPORT_INTERVAL.dividedBy(2));
+        Agent neighbor = agents.stream()
+                .filter(other -> !other.equals(agent))
+                .findFirst()
+                .orElse(agent);
+        BootPoller poller = new BootPoller(agent, neighbor, console);
         while (!console.isInterrupted() && console.elapsed().compareTo(deadline) < 0) {
+            boolean answered = true;
             try {
                 OperationView last = task.findLastOperation(agent).orElse(null);
                 if (last == null || (last.state() != OperationState.RUNNING && !last.awaitsBoot())) {
@@ -262,21 +265,18 @@ public final class ClusterRestart {
                 }
             } catch (CommandException ignored) {
                 // The host is down, as expected.
+                answered = false;
             }
             if (console.elapsed().compareTo(nextReport) >= 0) {
                 console.showProgress("Still waiting for " + name + ". " + describeState(agent));
                 nextReport = console.elapsed().plus(REPORT_INTERVAL);
             }
-            console.sleep(BOOT_POLL_INTERVAL);
+            poller.await(answered);
         }
         if (reported == ExitCode.OK || holdsRebootLock(agent)) {
             remaining.remove(agent);
         }
-        Agent witness = agents.stream()
-                .filter(other -> !other.equals(agent))
-                .findFirst()
-                .orElse(agent);
-        witness.showFailure(Notice.of(name
+        neighbor.showFailure(Notice.of(name
                         + (console.isInterrupted()
                                 ? " is not back yet."
                                 : " has not returned within " + Durations.format(EventFollower.RECONNECT_TIMEOUT)
