@@ -245,6 +245,8 @@ scenario_maintenance_host_stays_off() {
     assert output_contains 'host2 has not returned' || return 1
     step=$(grep -o 'etcd-agentctl rolling-restart .*' <<<"$output")
     assert exits_with 3 ctl host3 restart --dry-run || return 1
+    assert exits_with 6 on_admin sh -c "$step" || return 1
+    assert output_contains 'host1 reports: host2 ' || return 1
     assert await 60 history_mentions host3 'host2 was not back 10 min after its planned reboot' || return 1
     assert complete_reboot host2 || return 1
     assert await_idle_cluster || return 1

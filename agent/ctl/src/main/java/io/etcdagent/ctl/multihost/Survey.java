@@ -9,6 +9,7 @@ import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.Notice;
+import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProtocolException;
 import java.util.ArrayList;
@@ -96,7 +97,15 @@ public record Survey(Map<AgentHost, HealthReport> reports, Map<AgentHost, AgentE
     /** Throws the first failure, if any, as one of the host that has it. */
     void requireAll(EtcdAgentCtl ctl) throws CommandException {
         for (Map.Entry<AgentHost, AgentException> failure : failures.entrySet()) {
-            throw ctl.toException(failure.getKey(), failure.getValue());
+            Failure own = Failure.of(failure.getValue(), ctl.steps(failure.getKey()));
+            // The others may know why it is silent, such as a colleague's reboot.
+            List<String> known = reports.entrySet().stream()
+                    .filter(report -> report.getValue().verdict() != Verdict.HEALTHY)
+                    .flatMap(report -> report.getValue().reasons().stream()
+                            .map(reason -> report.getKey().name() + " reports: " + reason.message()))
+                    .limit(1)
+                    .toList();
+            throw new CommandException(own.withNotice(own.notice().withDetails(known)), failure.getValue());
         }
     }
 

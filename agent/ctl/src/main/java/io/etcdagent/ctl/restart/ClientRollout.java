@@ -58,19 +58,45 @@ public final class ClientRollout {
     /** Like {@link ClusterRestart#check}, but does not wait for the members of another rollout. */
     public Optional<List<OperationView>> check() throws CommandException, InterruptedException {
         try {
-            if (refuseIfAnotherIsActive()) {
+            return checkRolloutAndHosts();
+        } catch (CommandException e) {
+            refuseForAnotherOrThrow(e);
+            return Optional.empty();
+        }
+    }
+
+    private Optional<List<OperationView>> checkRolloutAndHosts() throws CommandException, InterruptedException {
+        try {
+            if (refuseIfAnotherIsActive(listed.get(0))) {
                 return Optional.empty();
             }
         } catch (CommandException e) {
             // The hosts' gates say better why a cluster does not answer.
             Optional<List<OperationView>> checks = restart.check();
-            return checks.isEmpty() || refuseIfAnotherIsActive() ? Optional.empty() : checks;
+            return checks.isEmpty() || refuseIfAnotherIsActive(listed.get(0)) ? Optional.empty() : checks;
         }
         return restart.check();
     }
 
-    private boolean refuseIfAnotherIsActive() throws CommandException {
-        Agent agent = listed.get(0);
+    /** Names a rollout that has begun meanwhile as the cause of a failure, because it may be rebooting the host that was asked. */
+    private void refuseForAnotherOrThrow(CommandException failure) throws CommandException {
+        if (failure.failure().exitCode() == ExitCode.REFUSED || console.isInterrupted()) {
+            throw failure;
+        }
+        for (Agent agent : listed) {
+            try {
+                if (refuseIfAnotherIsActive(agent)) {
+                    return;
+                }
+                break;
+            } catch (CommandException e) {
+                failure.addSuppressed(e);
+            }
+        }
+        throw failure;
+    }
+
+    private boolean refuseIfAnotherIsActive(Agent agent) throws CommandException {
         List<GateView> failed = agent.startRollout(toRequest(restart.agents()).withDryRun(true)).gates().stream()
                 .filter(gate -> !gate.passed())
                 .toList();
@@ -92,9 +118,15 @@ public final class ClientRollout {
 
     /** Runs the rollout. All hosts must have passed {@link #check}. */
     public ExitCode run() throws CommandException, IOException, InterruptedException {
-        List<Agent> members =
-                Stream.concat(restart.done().stream(), restart.order().stream()).toList();
-        RolloutReporter reporter = RolloutReporter.start(toRequest(members), listed, console);
+        RolloutReporter reporter;
+        try {
+            List<Agent> members = Stream.concat(restart.done().stream(), restart.order().stream())
+                    .toList();
+            reporter = RolloutReporter.start(toRequest(members), listed, console);
+        } catch (CommandException e) {
+            refuseForAnotherOrThrow(e);
+            return ExitCode.REFUSED;
+        }
         restart.recordAs(reporter.id());
         ExitCode result = ExitCode.FAILED;
         try {

@@ -361,6 +361,30 @@ class PatchDaySimulationTest {
         });
     }
 
+    @Test
+    void reboot_maintenanceEnds_isNoticedAtOnceWithRareLogins() {
+        onThreeHosts(day -> {
+            day.reboot = true;
+            SimulatedRestartClient client = day.start(List.of());
+
+            for (int count : List.of(1, 2, 3)) {
+                assertTrue(day.scheduler.waitUntil(
+                        () -> day.membersWith("reboot").size() == count
+                                && day.hosts.stream().noneMatch(day.invariants::hasRecord),
+                        Duration.ofMinutes(20),
+                        "a host has rebooted"));
+                assertTrue(day.scheduler.waitUntil(
+                        () -> client.done().size() == count, Duration.ofSeconds(2), "the host is done"));
+            }
+
+            List<Long> logins = client.failedLogins;
+            assertTrue(logins.size() > 1, logins::toString);
+            for (int i = 1; i < logins.size(); i++) {
+                assertTrue(Duration.ofNanos(logins.get(i) - logins.get(i - 1)).toSeconds() >= 6, logins::toString);
+            }
+        });
+    }
+
     @ParameterizedTest
     @CsvSource({"drain, 0, 3", "patch, 0, 3", "uncordon, 1, 2"})
     void failure_endsRunAndSaysThatAfterHasNotRun(String failing, int patched, int left) {
@@ -415,6 +439,22 @@ class PatchDaySimulationTest {
             assertEquals(decision == RolloutState.RUNNING ? 9 : 3, day.events.size());
             day.awaitQuiet();
             assertEquals(List.of(), day.warnings());
+        });
+    }
+
+    @Test
+    void secondRun_askedHostReboots_isRefusedByAnother() {
+        onThreeHosts(day -> {
+            day.listener = event ->
+                    !day.events.isEmpty() || day.change(RolloutState.PAUSED).isActive();
+            day.start(List.of());
+            day.scheduler.sleep(Duration.ofMinutes(10), "the rollout is paused");
+
+            SimulatedRestartClient second = day.start(List.of());
+            day.scheduler.waitUntil(() -> second.hasAskedForRollout, Scheduler.FOREVER, "the second run asks");
+            day.hosts.get(0).reboot();
+
+            assertEquals(List.of("host2: no-other-rollout"), day.assertEnds(ExitCode.REFUSED, second).refusals);
         });
     }
 

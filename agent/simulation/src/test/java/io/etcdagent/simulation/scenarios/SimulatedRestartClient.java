@@ -96,6 +96,11 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
     /** The gates because of which the checks have refused the task, each as "host: gate". */
     final List<String> refusals = new ArrayList<>();
 
+    /** When the workstation has asked a host for its operations in vain, in nanoseconds. Over SSH, each is a new login. */
+    final List<Long> failedLogins = new ArrayList<>();
+
+    boolean hasAskedForRollout;
+
     /** The host on which the workstation's process runs, if any. */
     Optional<SimulatedHost> ownHost = Optional.empty();
 
@@ -394,7 +399,12 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
 
         @Override
         public List<OperationView> operations() throws CommandException {
-            return call(Duration.ZERO, api -> api.operations().operations());
+            try {
+                return call(Duration.ZERO, api -> api.operations().operations());
+            } catch (CommandException e) {
+                failedLogins.add(scheduler.nanos());
+                throw e;
+            }
         }
 
         @Override
@@ -443,6 +453,7 @@ final class SimulatedRestartClient implements ClusterRestart.Login {
 
         @Override
         public RolloutView startRollout(RolloutRequest request) throws CommandException {
+            hasAskedForRollout = true;
             return callOnce(api -> api.rollouts().startRollout(request, Optional.empty(), CALLER));
         }
 
