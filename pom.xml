@@ -51,6 +51,9 @@
     <archunit.version>1.5.1</archunit.version>
     <jazzer.version>0.30.0</jazzer.version>
     <snakeyaml-engine.version>3.2</snakeyaml-engine.version>
+    <!-- Only the build uses these two: the client whose descriptors are shipped, and the protobuf that it needs. -->
+    <kubernetes-client.version>27.0.1</kubernetes-client.version>
+    <kubernetes-protobuf.version>4.36.2</kubernetes-protobuf.version>
 
     <!-- Leaves the first tier of the tests; CONTRIBUTING.md explains the tags. -DexcludedGroups=none runs all tiers. -->
     <excludedGroups>(ci | extra | long) &amp; !sample</excludedGroups>
@@ -349,6 +352,12 @@
         <plugin>
           <artifactId>maven-dependency-plugin</artifactId>
           <version>3.11.0</version>
+        </plugin>
+        <plugin>
+          <groupId>org.codehaus.mojo</groupId>
+          <artifactId>exec-maven-plugin</artifactId>
+          <!-- Later versions need Maven 3.9. -->
+          <version>3.6.4</version>
         </plugin>
         <plugin>
           <artifactId>maven-assembly-plugin</artifactId>

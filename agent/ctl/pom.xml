@@ -38,10 +38,66 @@
       <groupId>info.picocli</groupId>
       <artifactId>picocli</artifactId>
     </dependency>
+    <dependency>
+      <groupId>org.snakeyaml</groupId>
+      <artifactId>snakeyaml-engine</artifactId>
+    </dependency>
   </dependencies>
 
   <build>
     <plugins>
+      <plugin>
+        <!-- These two write Kubernetes' descriptors to the classes. Their jars never are on a class path of ours. -->
+        <artifactId>maven-dependency-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>kubernetes-descriptors</id>
+            <phase>generate-resources</phase>
+            <goals>
+              <goal>copy</goal>
+            </goals>
+            <configuration>
+              <artifactItems>
+                <artifactItem>
+                  <groupId>io.kubernetes</groupId>
+                  <artifactId>client-java-proto</artifactId>
+                  <version>${kubernetes-client.version}</version>
+                </artifactItem>
+                <artifactItem>
+                  <groupId>com.google.protobuf</groupId>
+                  <artifactId>protobuf-java</artifactId>
+                  <version>${kubernetes-protobuf.version}</version>
+                </artifactItem>
+              </artifactItems>
+              <outputDirectory>${project.build.directory}/kubernetes</outputDirectory>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
+      <plugin>
+        <groupId>org.codehaus.mojo</groupId>
+        <artifactId>exec-maven-plugin</artifactId>
+        <executions>
+          <execution>
+            <id>kubernetes-descriptors</id>
+            <phase>process-classes</phase>
+            <goals>
+              <goal>exec</goal>
+            </goals>
+            <configuration>
+              <executable>${java.home}/bin/java</executable>
+              <workingDirectory>${project.build.directory}/kubernetes</workingDirectory>
+              <arguments>
+                <argument>-XX:TieredStopAtLevel=1</argument>
+                <argument>--class-path=client-java-proto-${kubernetes-client.version}.jar:protobuf-java-${kubernetes-protobuf.version}.jar</argument>
+                <argument>${project.basedir}/src/build/ExtractDescriptors.java</argument>
+                <argument>client-java-proto-${kubernetes-client.version}.jar</argument>
+                <argument>${project.build.outputDirectory}/io/etcdagent/ctl/kubernetes/kubernetes.desc</argument>
+              </arguments>
+            </configuration>
+          </execution>
+        </executions>
+      </plugin>
       <plugin>
         <!-- The simulation reuses CtlFixture. -->
         <artifactId>maven-jar-plugin</artifactId>

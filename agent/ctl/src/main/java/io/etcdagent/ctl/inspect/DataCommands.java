@@ -136,8 +136,7 @@ public final class DataCommands {
             name = "get",
             description = {
                 "Show the value of a key, or of all keys with a prefix",
-                "Text is printed unchanged. Of a Kubernetes object, the kind and name are shown. The exit status is 1"
-                        + " if there is no such key.",
+                "Text is printed unchanged, and a Kubernetes object as YAML. The exit status is 1 if there is no such key.",
                 "In keys and other values, unprintable bytes are shown as \\xNN, and \\ as \\\\. Use the same escapes in KEY."
             },
             footer = {

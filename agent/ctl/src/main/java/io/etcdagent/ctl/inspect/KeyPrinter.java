@@ -5,7 +5,6 @@ import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Terminal;
-import io.etcdagent.datadir.KubernetesObject;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
@@ -139,11 +138,5 @@ final class KeyPrinter {
     static byte[] decodeValue(KeyView key) {
         String value = key.value();
         return value == null ? new byte[0] : Base64.getDecoder().decode(value);
-    }
-
-    /** Returns a description such as {@code apps/v1 Deployment default/web}. */
-    static String describe(KubernetesObject object) {
-        String name = object.namespace().isEmpty() ? object.name() : object.namespace() + '/' + object.name();
-        return object.apiVersion() + ' ' + object.kind() + ' ' + name;
     }
 }

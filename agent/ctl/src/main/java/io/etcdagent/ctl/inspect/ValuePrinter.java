@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.inspect;
 
+import io.etcdagent.ctl.kubernetes.KubernetesValue;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
@@ -7,7 +8,6 @@ import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Terminal;
-import io.etcdagent.datadir.KubernetesObject;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.EventKind;
 import io.etcdagent.protocol.InspectLine.EventView;
@@ -37,9 +37,6 @@ final class ValuePrinter {
     private final ValueOptions options;
     private ExitCode exitCode = ExitCode.OK;
 
-    /** The step that decodes the last Kubernetes object that was not shown. */
-    private @Nullable NextStep decodeStep;
-
     ValuePrinter(EtcdAgentCtl ctl, ValueOptions options) {
         this.ctl = ctl;
         this.terminal = ctl.terminal();
@@ -66,9 +63,6 @@ final class ValuePrinter {
                 source.mentionV2Keys(ctl);
             }
             return ExitCode.FAILED;
-        }
-        if (decodeStep != null) {
-            terminal.print(NoticeLayout.formatNextSteps(List.of(decodeStep)));
         }
         return exitCode;
     }
@@ -155,16 +149,22 @@ final class ValuePrinter {
                 terminal.printBuffered("  lease " + key.lease());
             }
         }
-        Optional<KubernetesObject> object = KubernetesObject.of(value);
-        object.ifPresent(found -> terminal.printBuffered("  Kubernetes " + KeyPrinter.describe(found)));
+        Optional<KubernetesValue> object = KubernetesValue.of(value);
+        object.ifPresent(found -> found.remarks().forEach(remark -> terminal.printBuffered("  " + remark)));
+        if (options.full || object.filter(KubernetesValue::isEncrypted).isEmpty()) {
+            printValue(object.map(KubernetesValue::yaml)
+                    .map(yaml -> yaml.getBytes(StandardCharsets.UTF_8))
+                    .orElse(value));
+        }
+    }
+
+    private void printValue(byte[] value) {
         Optional<String> text = KeyFormat.formatText(value);
         if (text.isPresent()) {
             printText(text.get());
             if (!isUnchanged(text.get(), value)) {
                 terminal.printBuffered("  (control characters are escaped)");
             }
-        } else if (object.isPresent() && !options.full) {
-            decodeStep = toDecodeStep(key);
         } else if (options.full || value.length <= MAX_BINARY_BYTES_SHOWN) {
             terminal.printBuffered(KeyFormat.format(value));
             terminal.printBuffered("  (binary, escaped)");
@@ -182,18 +182,6 @@ final class ValuePrinter {
     /** Writes text that is known to be safe past the terminal's escaping, which would replace its line breaks. */
     private void printText(String text) {
         terminal.out().writeBytes((text.endsWith("\n") ? text : text + '\n').getBytes(StandardCharsets.UTF_8));
-    }
-
-    /** Keeps the options that select the host or the file, and the revision. */
-    private NextStep toDecodeStep(KeyView key) {
-        return NextStep.forCaller(
-                options.prefix ? "To decode an object, such as the last" : "To decode it",
-                ctl.commandLine()
-                                .setParameter(KeyPrinter.formatKey(key.name()))
-                                .removeOption("--prefix")
-                                .removeOption("--history")
-                                .addFlag("--raw")
-                        + " | auger decode");
     }
 
     private void reportFailure(Notice notice) {
