@@ -103,6 +103,7 @@ public record InspectLine(
      * @param quotaBytes null if the quota is unknown or disabled
      * @param liveBytes the size of all current keys and values, or null if not all were read
      * @param oldRevisionBytes the stored size of what a compaction would free, or null if it was not measured
+     * @param writes null if old revisions were not measured
      * @param limitation why old revisions were not measured
      * @param next the steps that free space, if that is needed
      */
@@ -112,8 +113,18 @@ public record InspectLine(
             @Nullable Long quotaBytes,
             @Nullable Long liveBytes,
             @Nullable Long oldRevisionBytes,
+            @Nullable WritesView writes,
             @Nullable String limitation,
             List<NextStep> next) {}
+
+    /**
+     * The puts and deletions of all keys since the last compaction. A transaction counts once for each key.
+     *
+     * @param compactedRevision 0 if the database has never been compacted
+     * @param seconds about how long ago the first of them was, or null if the agent has not seen that time
+     */
+    @Json
+    public record WritesView(long count, long compactedRevision, @Nullable Long seconds) {}
 
     /**
      * The totals of one key or prefix. Each key is counted in exactly one line of a stream.
@@ -123,6 +134,7 @@ public record InspectLine(
      * @param keys the number of current keys
      * @param bytes the size of the current keys and values
      * @param oldRevisionBytes the stored size of their overwritten and deleted revisions, or null if not measured
+     * @param writes their puts and deletions since the last compaction, or null if not measured
      */
     @Json
     public record PrefixSizeView(
@@ -130,7 +142,8 @@ public record InspectLine(
             boolean remainder,
             long keys,
             long bytes,
-            @Nullable Long oldRevisionBytes) {}
+            @Nullable Long oldRevisionBytes,
+            @Nullable Long writes) {}
 
     /**
      * A lease.

@@ -1,5 +1,7 @@
 package io.etcdagent.ctl;
 
+import io.etcdagent.protocol.InspectLine.WritesView;
+import java.util.function.Function;
 import static io.etcdagent.ctl.ResponseFixtures.problem;
 import static io.etcdagent.protocol.client.FakeAgent.lines;
 import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
@@ -104,9 +106,9 @@ final class DataCommandsTest extends CtlFixture {
             boolean found = !command.contains("/service/");
             List<InspectLine> response = new ArrayList<>(List.of(HEADER));
             if (target.startsWith(Routes.PREFIXES)) {
-                response.add(InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, List.of())));
+                response.add(InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, null, List.of())));
                 if (found) {
-                    response.add(InspectLine.of(new PrefixSizeView("L2Ev", true, 1, 100, 10L)));
+                    response.add(InspectLine.of(new PrefixSizeView("L2Ev", true, 1, 100, 10L, 1L)));
                 }
             } else if (found) {
                 response.add(InspectLine.of(KEY));
@@ -154,7 +156,7 @@ final class DataCommandsTest extends CtlFixture {
 
     @Test
     void prefixes_incompleteResponse_printsNoTable() throws IOException {
-        startAgent(truncatedLines(HEADER, InspectLine.of(new PrefixSizeView("", false, 12, 3000, 40L))));
+        startAgent(truncatedLines(HEADER, InspectLine.of(new PrefixSizeView("", false, 12, 3000, 40L, 1L))));
 
         CtlResult result = ctl("prefixes");
 
@@ -166,8 +168,8 @@ final class DataCommandsTest extends CtlFixture {
     void prefixes_readThroughApi_saysWhatIsMissing() throws IOException {
         startAgent(lines(
                 HEADER,
-                InspectLine.of(new DatabaseUsage(58 << 20, 64L << 20, 3L << 20, null, "db does not exist", List.of())),
-                InspectLine.of(new PrefixSizeView("L2Ev", true, 10, 3 << 20, null)),
+                InspectLine.of(new DatabaseUsage(58 << 20, 64L << 20, 3L << 20, null, null, "db does not exist", List.of())),
+                InspectLine.of(new PrefixSizeView("L2Ev", true, 10, 3 << 20, null, null)),
                 TRAILER));
 
         CtlResult result = ctl("prefixes");
@@ -175,8 +177,8 @@ final class DataCommandsTest extends CtlFixture {
         assertEquals("""
                 58.0 MiB of a 64.0 MiB quota: 3.0 live, 55.0 other revisions, free or overhead
 
-                      LIVE  OLD REVISIONS     KEYS  PREFIX
-                   3.0 MiB              ?       10  /a/ (other keys)
+                      LIVE  OLD REVISIONS     KEYS   WRITES  PREFIX
+                   3.0 MiB              ?       10        ?  /a/ (other keys)
                 """, result.out());
         assertEquals(0, assertErrContains("Old revisions were not measured: db does not exist.\n", result));
     }
@@ -187,9 +189,9 @@ final class DataCommandsTest extends CtlFixture {
                 .mapToObj(i -> NextStep.manual("Step " + i))
                 .toList();
         List<InspectLine> response =
-                new ArrayList<>(List.of(HEADER, InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, steps))));
+                new ArrayList<>(List.of(HEADER, InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, null, steps))));
         for (int i = 0; i < 10; i++) {
-            response.add(InspectLine.of(new PrefixSizeView("L2E" + i, false, 1, 10, 1L)));
+            response.add(InspectLine.of(new PrefixSizeView("L2E" + i, false, 1, 10, 1L, 1L)));
         }
         response.add(TRAILER);
         startAgent(lines(response.toArray(Record[]::new)));
@@ -197,13 +199,38 @@ final class DataCommandsTest extends CtlFixture {
         CtlResult result = ctl("prefixes");
 
         assertEquals(22, result.out().lines().count(), result.out());
-        assertOutContains("      50 B            5 B        5  (other keys)\nNext:", result);
+        assertOutContains("      50 B            5 B        5        5  (other keys)\nNext:", result);
+    }
+
+    @Test
+    void prefixes_busyRows_comeFirstUnlessSpaceIsShort() throws IOException {
+        WritesView writes = new WritesView(1205, 34, 300L);
+        Function<List<NextStep>, FakeAgent.Script> response = steps -> lines(
+                HEADER,
+                InspectLine.of(new DatabaseUsage(9000, null, 8000L, 900L, writes, null, steps)),
+                InspectLine.of(new PrefixSizeView("L2Ev", false, 80, 7990, 0L, 5L)),
+                InspectLine.of(new PrefixSizeView("L2Iv", false, 1, 10, 500L, 400L)),
+                InspectLine.of(new PrefixSizeView("L2Mv", false, 0, 0, 400L, 800L)),
+                TRAILER);
+        startAgent((request, connection) -> response.apply(
+                        request.target().contains("depth") ? List.of(NextStep.manual("Compact")) : List.of())
+                .respond(request, connection));
+
+        assertOutContains("""
+                1205 writes since the last compaction, in about 5 min
+
+                      LIVE  OLD REVISIONS     KEYS   WRITES  PREFIX
+                         -          400 B        0      800  /c/
+                      10 B          500 B        1      400  /b/
+                   7.8 KiB              -       80        5  /a/
+                """, ctl("prefixes"));
+        assertOutContains("PREFIX\n   7.8 KiB", ctl("prefixes", "--depth", "1"));
     }
 
     /** Without the totals, the rows would mislead. */
     @Test
     void prefixes_responseWithoutUsage_isReported() throws IOException {
-        startAgent(lines(HEADER, InspectLine.of(new PrefixSizeView("", false, 12, 3000, null)), TRAILER));
+        startAgent(lines(HEADER, InspectLine.of(new PrefixSizeView("", false, 12, 3000, null, null)), TRAILER));
 
         assertEquals(1, assertErrContains("The agent is too old", ctl("prefixes")));
     }

@@ -18,11 +18,11 @@ class PrefixSizesTest {
     void split_withoutDepth_descendsToWhereTheBytesAre() {
         PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
         for (int i = 0; i < 3000; i++) {
-            sizes.addKey(bytes("dev/meta/segments/s/" + i % 30 + "/" + i), 1000);
+            sizes.addKey(bytes("dev/meta/segments/s/" + i % 30 + "/" + i), 1000, false);
         }
-        sizes.addKey(bytes("dev/meta/collection/4273"), 400_000);
-        sizes.addOldRevision(bytes("dev/meta/collection/4273"), 50_000_000);
-        sizes.addKey(bytes("/app/a"), 10);
+        sizes.addKey(bytes("dev/meta/collection/4273"), 400_000, false);
+        sizes.addOldRevision(bytes("dev/meta/collection/4273"), 50_000_000, false);
+        sizes.addKey(bytes("/app/a"), 10, false);
 
         assertEquals(
                 List.of(
@@ -36,8 +36,8 @@ class PrefixSizesTest {
     void split_manyLargePrefixes_keepsTheLargestAndTheirRest() {
         PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
         for (int i = 1; i <= 30; i++) {
-            sizes.addKey(bytes("/registry/" + i + "/a"), 100L * i * i);
-            sizes.addKey(bytes("/registry/" + i + "/b"), 100L * i * i);
+            sizes.addKey(bytes("/registry/" + i + "/a"), 100L * i * i, false);
+            sizes.addKey(bytes("/registry/" + i + "/b"), 100L * i * i, false);
         }
 
         List<String> parts = describe(sizes);
@@ -49,10 +49,65 @@ class PrefixSizesTest {
     }
 
     @Test
+    void split_manyAlike_showsSomeOfThem() {
+        assertEquals("rest of '/config/' 32 keys, 6400000 + 0", splitAlike("/config/team", 25).get(0));
+        assertEquals(PrefixSizes.MAX_PARTS, splitAlike("team", 25).size());
+        assertEquals(
+                List.of(
+                        "rest of '' 994 keys, 198800000 + 0",
+                        "'team100/' 2 keys, 400000 + 0",
+                        "'team101/' 2 keys, 400000 + 0",
+                        "'team102/' 2 keys, 400000 + 0"),
+                splitAlike("team", 500));
+    }
+
+    private static List<String> splitAlike(String start, int count) {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
+        for (int i = 0; i < 2 * count; i++) {
+            sizes.addKey(bytes(start + (100 + i / 2) + "/" + i), 200_000, false);
+        }
+        return describe(sizes);
+    }
+
+    /** The busy keys are smaller than any other, and so the first that a limit on sizes alone would drop. */
+    @Test
+    void split_busyKeysBesideMuchData_getTheirParts() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty(), SMALL_MEMORY_BYTES);
+        Runnable addAll = () -> {
+            for (int number = 0; number < 40_000; number++) {
+                sizes.addKey(bytes("/data/" + number), 100_000, false);
+                if (number % 100 == 0) {
+                    sizes.addOldRevision(bytes("/data/leader"), 50, true);
+                    sizes.addOldRevision(bytes("/jobs/" + number), 50, true);
+                    sizes.addOldRevision(bytes("/jobs/" + number), 40, true);
+                }
+            }
+        };
+        addAll.run();
+        sizes.restart();
+        addAll.run();
+
+        assertEquals(
+                List.of("/data/ 0", "/jobs/ 800", "/data/leader 400"),
+                sizes.split().stream()
+                        .map(size -> size.prefix().toStringUtf8() + " " + size.writes())
+                        .toList());
+    }
+
+    @Test
+    void split_fewWrites_makeNoPart() {
+        PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
+        sizes.addKey(bytes("/data"), 100_000, false);
+        sizes.addKey(bytes("/flag"), 10, true);
+
+        assertEquals(List.of("'/data' 1 keys, 100000 + 0", "rest of '' 1 keys, 10 + 0"), describe(sizes));
+    }
+
+    @Test
     void split_prefixWithAThirdOfTheTotal_staysWhole() {
         PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty());
         for (int i = 0; i < 9; i++) {
-            sizes.addKey(bytes("/registry/" + List.of("events", "pods", "roles").get(i % 3) + "/" + i), 100);
+            sizes.addKey(bytes("/registry/" + List.of("events", "pods", "roles").get(i % 3) + "/" + i), 100, false);
         }
 
         assertEquals(
@@ -97,8 +152,8 @@ class PrefixSizesTest {
         for (int number = 0; number < 100_000; number++) {
             long size = number % 1000 == 7 ? 1_000_000 + number : 1 + number % 50;
             bytes += 2 * size;
-            sizes.addKey(bytes("all/" + (1_000_000 + number) + "/a"), size);
-            sizes.addKey(bytes("all/" + (1_000_000 + number) + "/b"), size);
+            sizes.addKey(bytes("all/" + (1_000_000 + number) + "/a"), size, false);
+            sizes.addKey(bytes("all/" + (1_000_000 + number) + "/b"), size, false);
         }
 
         List<Size> parts = sizes.split();
@@ -115,11 +170,11 @@ class PrefixSizesTest {
     void restart_largeKeyWasDropped_makesItExact() {
         PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.empty(), SMALL_MEMORY_BYTES);
         Runnable addAll = () -> {
-            sizes.addKey(bytes("/a/leader"), 100);
+            sizes.addKey(bytes("/a/leader"), 100, false);
             for (int number = 0; number < 20_000; number++) {
-                sizes.addKey(bytes("/a/" + number), 4000);
+                sizes.addKey(bytes("/a/" + number), 4000, false);
                 if (number >= 10_000) {
-                    sizes.addOldRevision(bytes("/a/leader"), 1000);
+                    sizes.addOldRevision(bytes("/a/leader"), 1000, false);
                 }
             }
         };
@@ -138,7 +193,7 @@ class PrefixSizesTest {
     private static List<String> split(String prefix, int depth, String... keys) {
         PrefixSizes sizes = new PrefixSizes(bytes(prefix), OptionalInt.of(depth));
         for (String key : keys) {
-            sizes.addKey(bytes(key), 10);
+            sizes.addKey(bytes(key), 10, false);
         }
         return describe(sizes);
     }

@@ -202,10 +202,10 @@ public final class DataCommands {
     @Command(
             name = "prefixes",
             description = {
-                "Show what takes the space of the database, by key prefix",
-                "Divides one member's database into live data, old revisions and the rest. Then lists the largest keys"
-                        + " and slash-separated prefixes, each key in one row, and the steps that free space if that is"
-                        + " needed.",
+                "Show what takes the space and what is written most, by prefix",
+                "Divides one member's database into live data, old revisions and the rest. Then lists the largest and the"
+                        + " busiest keys and slash-separated prefixes, each key in one row, and the steps that free space if"
+                        + " that is needed. The writes are the puts and deletions since the last compaction.",
                 "The agent reads its member's file, which costs etcd little. If the member has no leader, its data is"
                         + " shown with a warning."
             },

@@ -1,5 +1,6 @@
 package io.etcdagent.ctl.inspect;
 
+import io.etcdagent.protocol.InspectLine.WritesView;
 import static io.etcdagent.ctl.core.CommandException.usage;
 
 import io.etcdagent.ctl.core.CommandException;
@@ -117,8 +118,9 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
         List<NextStep> steps = isInUse()
                 ? List.of(NextStep.here("To see the quota, and how to free space", Show.PREFIXES))
                 : List.of();
+        WritesView writes = new WritesView(usage.writes(), usage.compactedRevision(), null);
         return InspectLine.of(new DatabaseUsage(
-                usage.databaseBytes(), null, usage.liveBytes(), usage.oldRevisionBytes(), null, steps));
+                usage.databaseBytes(), null, usage.liveBytes(), usage.oldRevisionBytes(), writes, null, steps));
     }
 
     ExitCode printLeases() throws AgentException, CommandException {
@@ -196,7 +198,8 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
                 size.remainder(),
                 size.keys(),
                 size.liveBytes(),
-                size.oldRevisionBytes()));
+                size.oldRevisionBytes(),
+ size.writes()));
     }
 
     private static InspectLine toKeyLine(MvccStore.Key key, boolean keysOnly) {

@@ -1,5 +1,10 @@
 package io.etcdagent.ctl.inspect;
 
+import io.etcdagent.protocol.Durations;
+import java.time.Duration;
+import java.util.Comparator;
+import io.etcdagent.datadir.PrefixSizes;
+import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
@@ -20,19 +25,20 @@ import java.util.Objects;
 import org.jspecify.annotations.Nullable;
 
 /**
- * Prints what takes the space of a database.
+ * Prints what takes the space of a database, and what is written most.
  *
  * <pre>
  * 58.0 MiB of a 64.0 MiB quota: 3.1 live, 49.2 old revisions, 5.7 free or overhead
+ * 129 writes since the last compaction, in about 5 min
  *
- *       LIVE  OLD REVISIONS     KEYS  PREFIX
- *  390.7 KiB       49.2 MiB        1  by-dev/meta/root-coord/collection/4273
- *    2.7 MiB              -     3000  by-dev/meta/datacoord-meta/s/
+ *       LIVE  OLD REVISIONS     KEYS   WRITES  PREFIX
+ *  390.7 KiB       49.2 MiB        1      129  by-dev/meta/root-coord/collection/4273
+ *    2.7 MiB              -     3000        -  by-dev/meta/datacoord-meta/s/
  * </pre>
  */
 final class PrefixPrinter {
 
-    private static final String ROW_FORMAT = "%10s  %13s  %7s  %s";
+    private static final String ROW_FORMAT = "%10s  %13s  %7s  %7s  %s";
 
     /** The rows of a terminal, less those of the command and the next prompt. */
     private static final int SCREEN_ROWS = 22;
@@ -71,7 +77,14 @@ final class PrefixPrinter {
             ctl.json().setResult(new PrefixReport(source.header(), usage, prefixes));
             return ExitCode.OK;
         }
-        List<String> summary = formatSummary(usage);
+        List<String> summary = new ArrayList<>(formatSummary(usage));
+        if (usage.writes() != null) {
+            summary.add(formatWrites(usage.writes()));
+        }
+        // A database that needs steps is short of space, so there the size matters most.
+        if (source.isFile() || usage.next().isEmpty()) {
+            moveBusyPrefixesUp();
+        }
         List<String> limitation = usage.limitation() == null
                 ? List.of()
                 : Paragraph.wrap("Old revisions were not measured: " + usage.limitation() + ".", ctl.columns());
@@ -98,6 +111,27 @@ final class PrefixPrinter {
         return ExitCode.OK;
     }
 
+    /** Puts the rows with a tenth of the writes first. The others stay in the order of their sizes. */
+    private void moveBusyPrefixesUp() {
+        long total = prefixes.stream().mapToLong(PrefixPrinter::writesOf).sum();
+        if (total >= PrefixSizes.MIN_WRITES) {
+            prefixes.sort(Comparator.comparingLong(row -> writesOf(row) >= total / 10 ? -writesOf(row) : 0));
+        }
+    }
+
+    private static long writesOf(PrefixSizeView row) {
+        return Objects.requireNonNullElse(row.writes(), 0L);
+    }
+
+    private static String formatWrites(WritesView writes) {
+        Long seconds = writes.seconds();
+        return (writes.count() == 1 ? "1 write" : writes.count() + " writes")
+                + (writes.compactedRevision() == 0 ? ", never compacted" : " since the last compaction")
+                + (seconds == null || writes.count() == 0
+                        ? ""
+                        : ", in about " + Durations.format(Duration.ofSeconds(seconds)));
+    }
+
     /** Replaces the smallest row, and the row of all other keys or else the next smallest, with their sum. */
     private void mergeLastPrefixes() {
         PrefixSizeView other = prefixes.stream()
@@ -112,7 +146,8 @@ final class PrefixPrinter {
                 true,
                 other.keys() + smallest.keys(),
                 other.bytes() + smallest.bytes(),
-                old == null ? null : old + Objects.requireNonNullElse(smallest.oldRevisionBytes(), 0L)));
+                old == null ? null : old + Objects.requireNonNullElse(smallest.oldRevisionBytes(), 0L),
+ other.writes() == null ? null : writesOf(other) + writesOf(smallest)));
     }
 
     private void collect(InspectLine line, ProgressLine progress) {
@@ -151,10 +186,10 @@ final class PrefixPrinter {
     private List<String> formatTable() {
         List<String> lines = new ArrayList<>();
         lines.add("");
-        lines.add(Color.BOLD.apply(ROW_FORMAT.formatted("LIVE", "OLD REVISIONS", "KEYS", "PREFIX")));
+        lines.add(Color.BOLD.apply(ROW_FORMAT.formatted("LIVE", "OLD REVISIONS", "KEYS", "WRITES", "PREFIX")));
         for (PrefixSizeView row : prefixes) {
             lines.add(ROW_FORMAT.formatted(
-                    formatSize(row.bytes()), formatSize(row.oldRevisionBytes()), row.keys(), formatPrefix(row)));
+                    formatSize(row.bytes()), formatSize(row.oldRevisionBytes()), row.keys(), formatCount(row.writes()), formatPrefix(row)));
         }
         return lines;
     }
@@ -164,6 +199,10 @@ final class PrefixPrinter {
             return "?";
         }
         return bytes == 0 ? "-" : FileSize.format(bytes);
+    }
+
+    private static String formatCount(@Nullable Long count) {
+        return count != null && count == 0 ? "-" : Objects.toString(count, "?");
     }
 
     private static String formatPrefix(PrefixSizeView row) {

@@ -200,6 +200,11 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     }
 
     @Override
+    public Optional<Duration> timeSince(long revision) {
+        return reports.localChecks().node().latest().flatMap(node -> node.history().timeSince(revision, time.nanos()));
+    }
+
+    @Override
     public List<NextStep> spaceSteps(SpaceUsage usage) {
         // The alarm may have been raised or cleared a moment ago.
         refresh();

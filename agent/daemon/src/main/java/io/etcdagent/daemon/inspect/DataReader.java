@@ -137,6 +137,9 @@ public final class DataReader {
         /** Returns the local member's quota in bytes, or empty if it has none or it is unknown. Does not block. */
         OptionalLong quotaBytes();
 
+        /** Returns about how long ago the first write after a revision was, if that is known. Does not block. */
+        Optional<Duration> timeSince(long revision);
+
         /** Returns the steps that the database needs, in order. May wait for a health check. */
         List<NextStep> spaceSteps(SpaceUsage usage);
     }

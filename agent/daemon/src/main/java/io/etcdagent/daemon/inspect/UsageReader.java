@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.inspect;
 
+import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
@@ -110,9 +111,17 @@ final class UsageReader {
                         quotaBytes(),
                         usage.liveBytes(),
                         usage.oldRevisionBytes(),
+                        new WritesView(usage.writes(), usage.compactedRevision(), secondsSince(usage.compactedRevision())),
                         null,
                         planSteps(usage.liveBytes(), usage.oldRevisionBytes(), usage.slackBytes())),
                 usage.prefixes());
+    }
+
+    /** The writes up to an earlier revision have not lasted until now. */
+    private @Nullable Long secondsSince(long compactedRevision) {
+        return query.revision() != 0
+                ? null
+                : local.advisor().timeSince(compactedRevision).map(Duration::toSeconds).orElse(null);
     }
 
     private static String describe(Exception failure) {
@@ -132,7 +141,7 @@ final class UsageReader {
         boolean[] hasAllValues = {true};
         scanner.scan((key, hasValue) -> {
             long bytes = (long) key.key().size() + key.value().size();
-            sizes.addKey(key.key().toByteArray(), bytes);
+            sizes.addKey(key.key().toByteArray(), bytes, /* isWrite= */ false);
             liveBytes[0] += bytes;
             hasAllValues[0] &= hasValue;
             reportProgress(liveBytes[0]);
@@ -144,7 +153,7 @@ final class UsageReader {
                 hasAllKeys ? planSteps(liveBytes[0], Math.max(0, status.maxBytesInUse() - liveBytes[0]), 0) : List.of();
         write(
                 new DatabaseUsage(
-                        status.dbSize(), quotaBytes(), hasAllKeys ? liveBytes[0] : null, null, missing, steps),
+                        status.dbSize(), quotaBytes(), hasAllKeys ? liveBytes[0] : null, null, null, missing, steps),
                 sizes.split());
     }
 
@@ -181,7 +190,8 @@ final class UsageReader {
                     size.remainder(),
                     size.keys(),
                     size.liveBytes(),
-                    usage.oldRevisionBytes() == null ? null : size.oldRevisionBytes())));
+                    usage.oldRevisionBytes() == null ? null : size.oldRevisionBytes(),
+ usage.writes() == null ? null : size.writes())));
         }
         lines.writeTrailer(prefixes.size());
     }

@@ -382,7 +382,7 @@ class DataReaderIT {
 
     private static PrefixSizeView prefixSize(String prefix, boolean remainder, long keys, long bytes) {
         return new PrefixSizeView(
-                Base64.getEncoder().encodeToString(prefix.getBytes(UTF_8)), remainder, keys, bytes, 0L);
+                Base64.getEncoder().encodeToString(prefix.getBytes(UTF_8)), remainder, keys, bytes, 0L, keys);
     }
 
     @Test

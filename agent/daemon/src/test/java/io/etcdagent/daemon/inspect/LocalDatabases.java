@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.inspect;
 
+import java.time.Duration;
 import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.inspect.DataReader.LocalDatabase;
@@ -29,6 +30,11 @@ final class LocalDatabases implements DataReader.SpaceAdvisor {
     @Override
     public OptionalLong quotaBytes() {
         return OptionalLong.empty();
+    }
+
+    @Override
+    public Optional<Duration> timeSince(long revision) {
+        return Optional.empty();
     }
 
     @Override

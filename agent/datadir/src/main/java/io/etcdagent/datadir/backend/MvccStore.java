@@ -330,6 +330,7 @@ public final class MvccStore {
      * @param oldRevisionBytes the stored size of all overwritten and deleted entries, which a compaction frees
      * @param slackBytes about what a defragmentation would gain in pages that etcd counts as in use, although a
      *     compaction has left them partly empty
+     * @param writes the number of puts and deletions after the compacted revision, also outside the prefix
      * @param prefixes the parts of the prefix
      */
     public record Usage(
@@ -338,6 +339,8 @@ public final class MvccStore {
             long liveBytes,
             long oldRevisionBytes,
             long slackBytes,
+            long writes,
+            long compactedRevision,
             List<PrefixSizes.Size> prefixes) {}
 
     /**
@@ -353,9 +356,10 @@ public final class MvccStore {
             throws IOException, CorruptionException {
         long revision = resolveRevision(requestedRevision);
         AtomicLong slackBytes = new AtomicLong();
+        Compaction compaction = readCompaction();
         UsageCounter counter = new UsageCounter(
                 visitor -> slackBytes.set(forEachEntryBackward(revision, visitor)),
-                readCompaction().finishedRevision(),
+                compaction,
                 progress);
         PrefixSizes sizes = new PrefixSizes(prefix, depth);
         UsageCounter.Totals totals = counter.count(sizes);
@@ -370,6 +374,8 @@ public final class MvccStore {
                 totals.liveBytes(),
                 totals.oldRevisionBytes(),
                 slackBytes.get(),
+                totals.writes(),
+                compaction.revision(),
                 sizes.split());
     }
 

@@ -5,7 +5,7 @@ import io.etcdagent.datadir.PrefixSizes;
 import java.io.IOException;
 import java.util.function.LongConsumer;
 
-/** Adds up the sizes of a database's current keys and of its old revisions. */
+/** Adds up the sizes of a database's current keys and of its old revisions, and counts its writes. */
 final class UsageCounter {
 
     /**
@@ -18,26 +18,28 @@ final class UsageCounter {
             implements CurrentEntries.KeyEntry {}
 
     /** See {@link MvccStore.Usage}. */
-    record Totals(long liveBytes, long oldRevisionBytes) {}
+    record Totals(long liveBytes, long oldRevisionBytes, long writes) {}
 
     private final CurrentEntries<Entry> entries;
+    private final long compactedRevision;
+    private long writes;
     private long readBytes;
     private long liveBytes;
     private long oldRevisionBytes;
 
-    /** See {@link CurrentEntries#CurrentEntries} for the revision. */
-    UsageCounter(CurrentEntries.Entries<Entry> entries, long compactedRevision, LongConsumer progress) {
-        this(entries, compactedRevision, progress, CurrentEntries.MAX_SLOTS);
+    UsageCounter(CurrentEntries.Entries<Entry> entries, MvccStore.Compaction compaction, LongConsumer progress) {
+        this(entries, compaction, progress, CurrentEntries.MAX_SLOTS);
     }
 
-    UsageCounter(CurrentEntries.Entries<Entry> entries, long compactedRevision, LongConsumer progress, int maxSlots) {
+    UsageCounter(CurrentEntries.Entries<Entry> entries, MvccStore.Compaction compaction, LongConsumer progress, int maxSlots) {
+        this.compactedRevision = compaction.revision();
         this.entries = new CurrentEntries<>(
                 visitor -> entries.forEach(entry -> {
                     readBytes += entry.storedBytes();
                     progress.accept(readBytes);
                     visitor.accept(entry);
                 }),
-                compactedRevision,
+                compaction.finishedRevision(),
                 maxSlots);
     }
 
@@ -45,16 +47,19 @@ final class UsageCounter {
     Totals count(PrefixSizes sizes) throws IOException, CorruptionException {
         liveBytes = 0;
         oldRevisionBytes = 0;
+        writes = 0;
         entries.forEach((entry, isCurrent) -> {
+            boolean isWrite = entry.revision() > compactedRevision;
+            writes += isWrite ? 1 : 0;
             if (isCurrent) {
                 long bytes = entry.key().length + entry.valueBytes();
                 liveBytes += bytes;
-                sizes.addKey(entry.key(), bytes);
+                sizes.addKey(entry.key(), bytes, isWrite);
             } else {
                 oldRevisionBytes += entry.storedBytes();
-                sizes.addOldRevision(entry.key(), entry.storedBytes());
+                sizes.addOldRevision(entry.key(), entry.storedBytes(), isWrite);
             }
         });
-        return new Totals(liveBytes, oldRevisionBytes);
+        return new Totals(liveBytes, oldRevisionBytes, writes);
     }
 }

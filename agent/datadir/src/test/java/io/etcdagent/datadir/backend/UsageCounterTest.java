@@ -47,14 +47,16 @@ class UsageCounterTest {
         };
         PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.of(0));
 
-        Totals totals = new UsageCounter(entries, compactedRevision, bytes -> {}, MAX_SLOTS).count(sizes);
+        Totals totals = new UsageCounter(entries, new MvccStore.Compaction(compactedRevision, compactedRevision), bytes -> {}, MAX_SLOTS).count(sizes);
 
         long live = current.values().stream()
                 .mapToLong(entry -> entry.key().length + entry.valueBytes())
                 .sum();
         long old = newestFirst.stream().mapToLong(Entry::storedBytes).sum()
                 - current.values().stream().mapToLong(Entry::storedBytes).sum();
-        assertEquals(new Totals(live, old), totals);
+        long writes = newestFirst.element().revision() - Math.max(1, compactedRevision);
+        assertEquals(new Totals(live, old, writes), totals);
+        assertEquals(writes, sizes.split().get(0).writes());
         assertEquals(current.size(), sizes.split().get(0).keys());
     }
 

@@ -25,6 +25,7 @@ import java.util.regex.Pattern;
  *
  * @param timestampNanos the time of the scrape, on a monotonic clock
  * @param compactRevision the revision of the latest compaction, which is not positive if there has been none
+ * @param keys the number of current keys, or 0 if it is not reported
  * @param sendingSnapshot whether a snapshot is being sent to a client or a peer
  */
 public record EtcdMetrics(
@@ -34,6 +35,7 @@ public record EtcdMetrics(
 
         Quota quota,
         OptionalDouble compactRevision,
+        long keys,
         boolean sendingSnapshot,
         Load load) {
 
@@ -150,6 +152,7 @@ public record EtcdMetrics(
                 new Quota((long)
                         optional(samples, "etcd_server_quota_backend_bytes").orElse(0)),
                 optional(samples, "etcd_debugging_mvcc_compact_revision"),
+                (long) optional(samples, "etcd_debugging_mvcc_keys_total").orElse(0),
                 sum(samples, "etcd_network_snapshot_send_inflights_total") > 0
                         || sum(samples, "grpc_server_started_total")
                                 > sum(samples, "grpc_server_handled_total", "\"Snapshot\""),

@@ -8,7 +8,7 @@ import java.util.Optional;
 import java.util.Set;
 
 /**
- * The size and the compacted revision of the local database over the last day. The history is kept in memory, so it
+ * The size and the revisions of the local database over the last day. The history is kept in memory, so it
  * survives a restart of etcd but not of the agent.
  *
  * @param samples oldest first
@@ -22,6 +22,9 @@ public record DatabaseHistory(List<Sample> samples) {
 
     private static final Duration SAMPLE_INTERVAL = Duration.ofMinutes(10);
 
+    /** How long every sample is kept, before only one per interval is. */
+    private static final Duration DETAIL_RETENTION = Duration.ofMinutes(20);
+
     /** The shortest history that shows a trend: three of etcd's periodic compactions, which run at least hourly. */
     private static final Duration MIN_TREND_SPAN = Duration.ofHours(3);
 
@@ -29,10 +32,11 @@ public record DatabaseHistory(List<Sample> samples) {
      * One measurement.
      *
      * @param timestampNanos the time of the measurement, on a monotonic clock
+     * @param fileBytes the size that counts toward the quota
      * @param usedBytes the size of the database without its free pages
      * @param compactRevision the revision of the latest compaction, or 0 if there has been none
      */
-    public record Sample(long timestampNanos, long usedBytes, long compactRevision) {}
+    public record Sample(long timestampNanos, long fileBytes, long usedBytes, long keys, long revision, long compactRevision) {}
 
     /**
      * The period since the compacted revision last changed, or since the start of the history.
@@ -41,16 +45,20 @@ public record DatabaseHistory(List<Sample> samples) {
      */
     record UncompactedPeriod(long compactRevision, Duration duration, long growthBytes) {}
 
-    /** Returns a copy that ends with the sample. Earlier samples are downsampled to one per interval. */
+    /** Returns a copy that ends with the sample. */
     DatabaseHistory with(Sample sample) {
-        List<Sample> updated = new ArrayList<>(samples);
-        int last = updated.size() - 1;
-        if (last > 0 && between(updated.get(last - 1), updated.get(last)).compareTo(SAMPLE_INTERVAL) < 0) {
-            updated.remove(last);
+        List<Sample> kept = new ArrayList<>();
+        for (Sample earlier : samples) {
+            Duration age = between(earlier, sample);
+            boolean isNeeded = kept.isEmpty()
+                    || age.compareTo(DETAIL_RETENTION) <= 0
+                    || between(kept.get(kept.size() - 1), earlier).compareTo(SAMPLE_INTERVAL) >= 0;
+            if (isNeeded && age.compareTo(RETENTION) <= 0) {
+                kept.add(earlier);
+            }
         }
-        updated.removeIf(previous -> between(previous, sample).compareTo(RETENTION) > 0);
-        updated.add(sample);
-        return new DatabaseHistory(List.copyOf(updated));
+        kept.add(sample);
+        return new DatabaseHistory(List.copyOf(kept));
     }
 
     /** Returns the current period without a compaction, or empty if there are no samples. */
@@ -100,11 +108,30 @@ public record DatabaseHistory(List<Sample> samples) {
                         (long) ((double) Math.max(0, bytes - peaks[2]) / increase * third.toSeconds())));
     }
 
-    private Sample latest() {
+    /**
+     * Returns about how long ago the first write after a revision was. Empty if that was before the first sample, or if
+     * the samples around it are too far apart to tell within a quarter.
+     */
+    public Optional<Duration> timeSince(long revision, long nowNanos) {
+        long laterNanos = nowNanos;
+        for (int index = samples.size() - 1; index >= 0; index--) {
+            Sample sample = samples.get(index);
+            // An empty store is at revision 1.
+            if (sample.revision() <= Math.max(1, revision)) {
+                long maxError = (laterNanos - sample.timestampNanos()) / 2;
+                long age = nowNanos - laterNanos + maxError;
+                return Optional.of(Duration.ofNanos(age)).filter(known -> maxError <= age / 4);
+            }
+            laterNanos = sample.timestampNanos();
+        }
+        return Optional.empty();
+    }
+
+    Sample latest() {
         return samples.get(samples.size() - 1);
     }
 
-    private static Duration between(Sample earlier, Sample later) {
+    static Duration between(Sample earlier, Sample later) {
         return Duration.ofNanos(later.timestampNanos() - earlier.timestampNanos());
     }
 }

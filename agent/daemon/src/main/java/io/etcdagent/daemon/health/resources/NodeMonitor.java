@@ -434,8 +434,10 @@ public final class NodeMonitor implements AutoCloseable {
         if (status != null && sample.compactRevision().isPresent()) {
             history = history.with(new DatabaseHistory.Sample(
                     sample.timestampNanos(),
-                    // etcd 3.3 does not report the size in use.
-                    status.dbSizeInUse() > 0 ? status.dbSizeInUse() : status.dbSize(),
+                    status.dbSize(),
+                    status.maxBytesInUse(),
+                    sample.keys(),
+                    status.revision(),
                     Math.max(0, (long) sample.compactRevision().getAsDouble())));
         }
     }

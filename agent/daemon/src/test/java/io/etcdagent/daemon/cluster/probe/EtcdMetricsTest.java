@@ -55,6 +55,7 @@ class EtcdMetricsTest {
                         new Histogram(List.of(new Bucket(0.001, 1_500_000)), 1_500_000, 0.00005),
                         new Quota(2L << 30),
                         OptionalDouble.of(1234),
+                        0,
                         false,
                         new EtcdMetrics.Load(7, 0, 0, Map.of(), Map.of())),
                 parse(PAGE, 5));

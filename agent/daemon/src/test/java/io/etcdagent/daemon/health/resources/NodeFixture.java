@@ -34,7 +34,7 @@ final class NodeFixture {
     private Duration age = Duration.ofSeconds(10);
     private boolean measured = true;
     private AutoCompaction autoCompaction = AutoCompaction.OFF;
-    private DatabaseHistory history = DatabaseHistory.EMPTY.with(new Sample(0, 15 * MIB, 0));
+    private DatabaseHistory history = DatabaseHistory.EMPTY.with(new Sample(0, 15 * MIB, 15 * MIB, 0, 1, 0));
 
     NodeFixture() {
         for (int memberNumber = 1; memberNumber <= 3; memberNumber++) {
@@ -87,10 +87,15 @@ final class NodeFixture {
     /** Measures the database once a minute. The functions map the minute to the size in use and the compacted revision. */
     NodeFixture history(int hours, LongUnaryOperator usedBytes, LongUnaryOperator compactRevision) {
         history = DatabaseHistory.EMPTY;
+        long fileBytes = 0;
         for (long minute = 0; minute <= hours * 60L; minute++) {
+            fileBytes = Math.max(fileBytes, usedBytes.applyAsLong(minute));
             history = history.with(new Sample(
                     Duration.ofMinutes(minute).toNanos(),
+                    fileBytes,
                     usedBytes.applyAsLong(minute),
+                    0,
+                    minute,
                     compactRevision.applyAsLong(minute)));
         }
         return this;

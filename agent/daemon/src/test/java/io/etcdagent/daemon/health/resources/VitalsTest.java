@@ -50,6 +50,7 @@ class VitalsTest {
                 new Histogram(List.of(), 0, 0),
                 Quota.UNKNOWN,
                 OptionalDouble.empty(),
+                0,
                 false,
                 new EtcdMetrics.Load(
                         slowRequests,

@@ -1,0 +1,142 @@
+package io.etcdagent.daemon.health.resources;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.health.resources.DatabaseHistory.Sample;
+import java.time.Duration;
+import java.util.Optional;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+
+class PresentPaceTest {
+
+    private static final long MIB = NodeFixture.MIB;
+    private static final long QUOTA = 2048 * MIB;
+    private static final int NEVER = Integer.MAX_VALUE;
+
+    /** A database with values of 1 KiB that is measured four times a minute. It is compacted as by Kubernetes. */
+    private static final class Database {
+
+        private final int compactionMinutes;
+        private DatabaseHistory history = DatabaseHistory.EMPTY;
+        private long quarters;
+        private long keys = 20_000;
+        private long revision = keys;
+        private long compactRevision;
+        private long nextCompactRevision;
+        private long fileBytes;
+        private long overwrites;
+        private long compactedOverwrites;
+        private long nextCompactedOverwrites;
+
+        Database(int compactionMinutes) {
+            this.compactionMinutes = compactionMinutes;
+        }
+
+        /** Writes so many MiB per minute, and returns after how many minutes the first warning came. */
+        int write(int minutes, int newMib, int overwrittenMib) {
+            int warnedAfter = NEVER;
+            for (int quarter = 1; quarter <= 4 * minutes; quarter++) {
+                keys += 256L * newMib;
+                overwrites += 256L * overwrittenMib;
+                revision += 256L * (newMib + overwrittenMib);
+                fileBytes = Math.max(fileBytes, usedBytes());
+                if (++quarters % (4L * compactionMinutes) == 0) {
+                    compactRevision = nextCompactRevision;
+                    compactedOverwrites = nextCompactedOverwrites;
+                    nextCompactRevision = revision;
+                    nextCompactedOverwrites = overwrites;
+                }
+                history = history.with(new Sample(nanos(), fileBytes, usedBytes(), keys, revision, compactRevision));
+                if (timeLeft().isPresent()) {
+                    warnedAfter = Math.min(warnedAfter, (quarter + 3) / 4);
+                }
+            }
+            return warnedAfter;
+        }
+
+        private long usedBytes() {
+            return 1024 * (keys + overwrites - compactedOverwrites);
+        }
+
+        long nanos() {
+            return Duration.ofSeconds(15 * quarters).toNanos();
+        }
+
+        Optional<Duration> timeLeft() {
+            return new PresentPace(history).timeUntil(QUOTA);
+        }
+    }
+
+    @ParameterizedTest
+    @CsvSource({"5, 240, 0", "5, 10, 0", "5, 10, 40", "60, 20, 5", "100000, 8, 0", "100000, 0, 8", "60, 0, 100"})
+    void timeUntil_quotaWithinHours_warnsWithinThreeMinutes(int compactionMinutes, int newMib, int overwrittenMib) {
+        Database database = new Database(compactionMinutes);
+        database.write(182, 0, compactionMinutes <= 60 ? 1 : 0);
+
+        assertEquals(3, database.write(8, newMib, overwrittenMib), 1);
+    }
+
+    @Test
+    void timeUntil_newKeysAcrossCompactions_keepsTheEstimateUntilTheyEnd() {
+        Database database = new Database(5);
+        database.write(4, 20, 10);
+        for (int minute = 4; minute < 30; minute++) {
+            database.write(1, 20, 10);
+            assertEquals(98 - minute, (double) database.timeLeft().orElseThrow().toMinutes(), 6);
+        }
+
+        database.write(1, 0, 10);
+
+        assertEquals(Optional.empty(), database.timeLeft());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"0, 0, 2", "0, 0, 100", "0, 1, 50", "13, 0, 100", "31, 2, 60"})
+    void timeUntil_compactedEveryFiveMinutes_staysSilent(int quietMinutes, int newMib, int overwrittenMib) {
+        Database database = new Database(5);
+        database.write(quietMinutes, 0, 1);
+
+        assertEquals(NEVER, database.write(120, newMib, overwrittenMib));
+    }
+
+    @Test
+    void timeUntil_hourlyCompactionAndDefragmentation_staysSilent() {
+        Database database = new Database(60);
+        database.write(180, 0, 8);
+        database.fileBytes = 0;
+
+        assertEquals(NEVER, database.write(180, 0, 8));
+    }
+
+    @Test
+    void timeUntil_shortBulkLoad_staysSilent() {
+        Database database = new Database(100_000);
+        database.write(30, 0, 0);
+
+        assertEquals(NEVER, Math.min(database.write(1, 700, 0), database.write(10, 0, 0)));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"5, 62, 7", "60, 150, 90"})
+    void timeSince_compactedRevision_isTheAgeOfTheOldestWrite(int compactionMinutes, int minutes, int expected) {
+        Database database = new Database(compactionMinutes);
+        database.write(minutes, 0, 1);
+
+        Duration age = database.history
+                .timeSince(database.compactRevision, database.nanos())
+                .orElseThrow();
+
+        assertEquals(expected, age.toSeconds() / 60.0, expected / 10.0);
+    }
+
+    @Test
+    void timeSince_beforeTheAgentStarted_isUnknown() {
+        Database database = new Database(100_000);
+        database.write(30, 0, 1);
+
+        assertTrue(database.history.timeSince(0, database.nanos()).isEmpty());
+    }
+}
