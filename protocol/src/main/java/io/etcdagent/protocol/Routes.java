@@ -38,6 +38,8 @@ public final class Routes {
     public static final String METRICS = "/metrics";
 
     public static final String KEYS = "/v1/keys";
+    public static final String CHANGES = "/v1/changes";
+    public static final String UNDELETE = "/v1/undelete";
     public static final String PREFIXES = "/v1/prefixes";
     public static final String LEASES = "/v1/leases";
     public static final String SNAPSHOT = "/v1/snapshot";

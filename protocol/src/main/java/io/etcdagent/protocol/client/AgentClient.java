@@ -252,6 +252,11 @@ public final class AgentClient {
         return data(Routes.keyHistory(key) + query, idleTimeout);
     }
 
+    /** Lists the changes to the keys with a prefix since the last compaction. */
+    public DataStream changes(DataQuery query, Duration idleTimeout) throws AgentException {
+        return data(Routes.CHANGES + query, idleTimeout);
+    }
+
     /** Lists the key count and size per prefix, largest first. */
     public DataStream prefixes(DataQuery query, Duration idleTimeout) throws AgentException {
         return data(Routes.PREFIXES + query, idleTimeout);

@@ -35,6 +35,11 @@ public final class DataQuery {
         return with("keysOnly=true");
     }
 
+    /** Lists changes from the latest to the oldest. */
+    public DataQuery newestFirst() {
+        return with("newestFirst=true");
+    }
+
     /** Limits the number of bytes returned per value. */
     public DataQuery valueBytes(int bytes) {
         return with("valueBytes=" + bytes);

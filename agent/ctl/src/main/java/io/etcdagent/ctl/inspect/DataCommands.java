@@ -142,7 +142,7 @@ public final class DataCommands {
             footer = {
                 "  etcd-agentctl get /registry/namespaces/default",
                 "  etcd-agentctl get /service/ --prefix",
-                "  etcd-agentctl get /service/web --history",
+                "  etcd-agentctl get /service/ --prefix --history",
                 "  etcd-agentctl get /blob --raw > blob"
             })
     public static final class GetCommand extends ReadCommand {
@@ -161,6 +161,10 @@ public final class DataCommands {
             byte[] name = parseArguments(ctl);
             DataQuery query = revision.applyTo(all);
             ValuePrinter printer = new ValuePrinter(ctl, value);
+            if (value.prefix && value.history) {
+                DataStream changes = ctl.agent().changes(query.prefix(name), IDLE_TIMEOUT);
+                return printer.print(KeySource.fromHistory(changes), name, Absence.UNKNOWN);
+            }
             if (value.prefix) {
                 DataStream keys = ctl.agent().keys(query.prefix(name).valueBytes(Integer.MAX_VALUE), IDLE_TIMEOUT);
                 return printer.print(KeySource.fromAgent(keys), name, Absence.UNKNOWN);
@@ -168,7 +172,7 @@ public final class DataCommands {
             if (value.history) {
                 Absence absence = new Absence(0, hasKeys(ctl, query.prefix(name)));
                 return printer.print(
-                        KeySource.fromAgent(ctl.agent().keyHistory(name, query, IDLE_TIMEOUT)), name, absence);
+                        KeySource.fromHistory(ctl.agent().keyHistory(name, query, IDLE_TIMEOUT)), name, absence);
             }
             KeyResponse response = ctl.agent().key(name, query);
             boolean isPrefix = response.key() == null && hasKeys(ctl, query.prefix(name));
@@ -283,7 +287,7 @@ public final class DataCommands {
     }
 
     /** Parses a key or prefix argument, which may contain the escapes of {@link KeyFormat}. */
-    private static byte[] parseKey(String text) throws CommandException {
+    static byte[] parseKey(String text) throws CommandException {
         try {
             return KeyFormat.parse(text);
         } catch (IllegalArgumentException e) {

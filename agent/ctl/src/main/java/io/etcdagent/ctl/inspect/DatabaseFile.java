@@ -1,5 +1,7 @@
 package io.etcdagent.ctl.inspect;
 
+import java.util.function.Predicate;
+import com.google.protobuf.ByteString;
 import io.etcdagent.protocol.InspectLine.WritesView;
 import static io.etcdagent.ctl.core.CommandException.usage;
 
@@ -86,8 +88,11 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
 
     private static Found find(MvccStore store, OptionalLong revision, byte[] name, ValueOptions options)
             throws IOException, CorruptionException {
-        MvccStore.Changes result =
-                options.prefix ? store.values(revision, name) : store.history(revision, name, options.history);
+        ByteString selector = ByteString.copyFrom(name);
+        Predicate<ByteString> keys = options.prefix ? key -> key.startsWith(selector) : selector::equals;
+        MvccStore.Changes result = options.prefix && !options.history
+                ? store.values(revision, name)
+                : store.history(revision, keys, options.history);
         List<Change> changes = result.changes();
         if (options.prefix
                 || (!changes.isEmpty() && (options.history || !changes.get(0).deleted()))) {

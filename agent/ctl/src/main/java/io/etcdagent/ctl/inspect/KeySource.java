@@ -1,5 +1,9 @@
 package io.etcdagent.ctl.inspect;
 
+import io.etcdagent.protocol.InspectLine.KeyView;
+import java.util.Objects;
+import java.util.ArrayDeque;
+import java.util.Queue;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.terminal.KeyFormat;
@@ -24,6 +28,11 @@ import java.util.stream.Stream;
 record KeySource(
         InspectHeader header, Optional<String> warning, LineReader lines, boolean isComplete, Runnable onClose) {
 
+    private static final long MAX_READ_AHEAD_BYTES = 32 << 20;
+
+    /** About how much memory a line takes besides its key and value. */
+    private static final int LINE_OVERHEAD_BYTES = 250;
+
     @FunctionalInterface
     interface LineReader {
 
@@ -38,6 +47,28 @@ record KeySource(
     static KeySource fromAgent(KeyResponse response) {
         Stream<InspectLine> lines = Stream.ofNullable(response.key()).map(InspectLine::of);
         return new KeySource(response.header(), staleWarning(response.header()), toReader(lines), true, () -> {});
+    }
+
+    /** Reads a history ahead, because the agent holds etcd's file until it has sent all, and a pager may be slow. */
+    static KeySource fromHistory(DataStream response) throws AgentException {
+        Queue<InspectLine> ahead = new ArrayDeque<>();
+        try {
+            long bytes = 0;
+            while (bytes < MAX_READ_AHEAD_BYTES) {
+                InspectLine line = response.next();
+                ahead.add(line);
+                if (line.event() == null) {
+                    break;
+                }
+                KeyView key = line.event().key();
+                bytes += LINE_OVERHEAD_BYTES + key.name().length() + Objects.requireNonNullElse(key.size(), 0L);
+            }
+        } catch (AgentException e) {
+            response.close();
+            throw e;
+        }
+        LineReader lines = () -> ahead.isEmpty() ? response.next() : ahead.remove();
+        return new KeySource(response.header(), staleWarning(response.header()), lines, true, response::close);
     }
 
     private static Optional<String> staleWarning(InspectHeader header) {

@@ -25,9 +25,6 @@ final class ValueOptions {
         if (raw && ctl.isJson()) {
             throw usage("--raw cannot be used with -o json, which prints base64.");
         }
-        if (history && prefix) {
-            throw usage("--history shows one key, so it cannot be used with --prefix.");
-        }
         if (raw && prefix) {
             throw usage("--raw prints one value, so it cannot be used with --prefix.");
         }

@@ -25,7 +25,7 @@ import java.util.List;
 import java.util.Optional;
 import org.jspecify.annotations.Nullable;
 
-/** Prints the result of {@code get}: one key, its history, or the keys with a prefix, each with its value. */
+/** Prints the result of {@code get}: one key or the keys with a prefix, with their values or their history. */
 final class ValuePrinter {
 
     private static final int MAX_BINARY_BYTES_SHOWN = 512;
@@ -99,7 +99,6 @@ final class ValuePrinter {
                     "To see them",
                     ctl.commandLine()
                             .removeOption("--raw")
-                            .removeOption("--history")
                             .addFlag("--prefix")
                             .toString()));
         }
@@ -141,7 +140,7 @@ final class ValuePrinter {
 
     private void printKey(KeyView key, byte[] value) {
         terminal.printBuffered(Color.BOLD.apply(KeyPrinter.formatKey(key.name())));
-        if (!options.prefix) {
+        if (!options.prefix || options.history) {
             terminal.printBuffered("  " + value.length + (value.length == 1 ? " byte" : " bytes") + ", version "
                     + key.version() + ", modified at revision " + key.modRevision() + ", created at "
                     + key.createRevision());

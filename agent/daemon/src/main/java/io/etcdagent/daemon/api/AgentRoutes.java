@@ -127,6 +127,7 @@ public final class AgentRoutes {
                 data(Routes.KEYS, Routes.JSON_LINES, AgentRoutes::keys),
                 data(Routes.KEYS + "/{key}", Routes.JSON, AgentRoutes::key),
                 data(Routes.KEYS + "/{key}/history", Routes.JSON_LINES, AgentRoutes::keyHistory),
+                data(Routes.CHANGES, Routes.JSON_LINES, AgentRoutes::changes),
                 data(Routes.PREFIXES, Routes.JSON_LINES, AgentRoutes::prefixes),
                 data(Routes.LEASES, Routes.JSON_LINES, request -> new LeasesQuery(isSerializable(request))),
                 data(Routes.SNAPSHOT, Routes.OCTET_STREAM, AgentRoutes::snapshot));
@@ -387,7 +388,11 @@ public final class AgentRoutes {
     }
 
     private static Query keyHistory(Request request) throws ApiException {
-        return new HistoryQuery(request.pathVariableBytes("key"), revision(request), isSerializable(request));
+        return new HistoryQuery(request.pathVariableBytes("key"), /* isPrefix= */ false, /* newestFirst= */ false, revision(request), isSerializable(request));
+    }
+
+    private static Query changes(Request request) throws ApiException {
+        return new HistoryQuery(request.bytesParameter("prefix"), /* isPrefix= */ true, request.booleanParameter("newestFirst"), revision(request), isSerializable(request));
     }
 
     private static Query prefixes(Request request) throws ApiException {

@@ -43,9 +43,6 @@ import java.util.function.Supplier;
  */
 public final class DataReader {
 
-    /** The limit for the history of a key. It is collected in memory, so that a slow client cannot hold etcd's snapshot. */
-    private static final int MAX_HISTORY_BYTES = 4 << 20;
-
     private static final Duration FIRST_PAGE_TIMEOUT = Duration.ofSeconds(8);
     private static final Duration CALL_TIMEOUT = Duration.ofSeconds(5);
     private static final Duration SNAPSHOT_TIMEOUT = Duration.ofHours(12);
@@ -82,9 +79,14 @@ public final class DataReader {
     @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
     public record KeyQuery(byte[] key, long revision, boolean stale, int valueBytes) implements Query {}
 
-    /** Lists the changes to a key that the local member still has. See {@link KeyQuery} for the parameters. */
+    /**
+     * Lists the changes that the local member still has. See {@link KeysQuery} for the other parameters.
+     *
+     * @param key a key, or a prefix, which may be empty
+     */
     @SuppressWarnings("ArrayRecordComponent") // See KeysQuery.
-    public record HistoryQuery(byte[] key, long revision, boolean stale) implements Query {}
+    public record HistoryQuery(byte[] key, boolean isPrefix, boolean newestFirst, long revision, boolean stale)
+            implements Query {}
 
     /**
      * Measures what takes the space. A member without a leader is read as if {@code stale} were set. See {@link
@@ -241,12 +243,14 @@ public final class DataReader {
 
     /**
      * Reads the history from the local member's file. etcd's API has it only as a watch, which does not say when the
-     * past ends. The read of the key comes first, because it fixes the revision and checks the permission.
+     * past ends. The read of the keys comes first, because it fixes the revision and checks the permission.
      */
     void history(HistoryQuery query, Output output)
             throws EtcdException, ClientDisconnectedException, TooManyReadsException {
         damage.requireNone();
-        PageRequest request = new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), true);
+        PageRequest request = query.isPrefix()
+                ? prefixRange(query.key(), query.revision(), query.stale(), true)
+                : new PageRequest(query.key(), NO_RANGE_END, 0, query.revision(), query.stale(), true);
         runScanner(openerOf(request, output), output, (scanner, lines) -> {
             if (!isLocal(scanner.member())) {
                 throw new EtcdException(
@@ -257,37 +261,11 @@ public final class DataReader {
             runWithPermit(() -> {
                 InspectHeader header = scanner.header();
                 lines.writeHeader(header);
-                List<Change> changes = readHistory(scanner.member(), query.key(), header.revision());
-                for (Change change : changes) {
-                    lines.writeEvent(change);
-                }
-                lines.writeTrailer(changes.size());
+                long databaseBytes = scanner.member().status(CALL_TIMEOUT).dbSize();
+                new HistoryReader(query, scanner.member(), databaseBytes, local, lines, nanoClock)
+                        .read(header.revision(), output);
             });
         });
-    }
-
-    private List<Change> readHistory(EtcdConnection member, byte[] key, long revision) throws EtcdException {
-        Duration timeout = HeldSnapshot.timeoutFor(member.status(CALL_TIMEOUT).dbSize());
-        Runnable checkDeadline = HeldSnapshot.abortAt(Deadline.after(timeout, nanoClock));
-        try {
-            return HeldSnapshot.read(
-                            member,
-                            local.file().get(),
-                            timeout,
-                            store -> store.boundedHistory(revision, key, MAX_HISTORY_BYTES, checkDeadline))
-                    .orElseThrow(() -> new EtcdException(
-                            EtcdException.Kind.TOO_LARGE,
-                            "The history of this key exceeds the agent's limit of " + FileSize.format(MAX_HISTORY_BYTES)
-                                    + "."));
-        } catch (HeldSnapshot.DamageException e) {
-            throw damage.add(FileErrors.describe(e));
-        } catch (HeldSnapshot.AbortedException e) {
-            throw new EtcdException(
-                    EtcdException.Kind.TOO_LARGE,
-                    "The database file was not read within " + Durations.format(timeout) + ".");
-        } catch (IOException e) {
-            throw new EtcdException(EtcdException.Kind.REFUSED, FileErrors.describe(e));
-        }
     }
 
     void prefixes(PrefixesQuery query, Output output)

@@ -120,8 +120,12 @@ final class DataApiIT {
 
     /** Returns each change as its revision, followed by the size of its value or by "deleted". */
     private static List<String> readHistory(TestAgent agent, String key, DataQuery query) throws AgentException {
+        return describe(agent.client().keyHistory(key.getBytes(UTF_8), query, TIMEOUT));
+    }
+
+    private static List<String> describe(DataStream lines) throws AgentException {
         List<String> changes = new ArrayList<>();
-        try (DataStream lines = agent.client().keyHistory(key.getBytes(UTF_8), query, TIMEOUT)) {
+        try (lines) {
             for (InspectLine line = lines.next(); line.trailer() == null; line = lines.next()) {
                 EventView event = Objects.requireNonNull(line.event());
                 String value = Objects.requireNonNullElse(event.key().value(), "");
@@ -164,9 +168,28 @@ final class DataApiIT {
         }
     }
 
+    @Test
+    void changes_allKeysDeleted_listsThoseOfThePrefixInEitherOrder(TestAgents agents) throws Exception {
+        try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
+            String first = writer.put("/gone/a", "1").flush() + " 1";
+            writer.put("/gone", "not below the prefix").flush();
+            String second = writer.put("/gone/b", "22").flush() + " 2";
+            String third = writer.delete("/gone/a".getBytes(UTF_8)) + " deleted";
+            String fourth = writer.delete("/gone/b".getBytes(UTF_8)) + " deleted";
+            DataQuery query = DataQuery.all().prefix("/gone/".getBytes(UTF_8));
+
+            assertEquals(
+                    List.of(first, second, third, fourth),
+                    describe(agents.get(1).client().changes(query, TIMEOUT)));
+            assertEquals(
+                    List.of(fourth, third, second, first),
+                    describe(agents.get(1).client().changes(query.newestFirst(), TIMEOUT)));
+        }
+    }
+
     /** The database becomes too large to be read from the snapshot's stream, so this reads the member's file. */
     @Test
-    void keyHistory_largeValues_areWholeUpToTheLimit(TestAgents agents) throws Exception {
+    void keyHistory_largeValues_areWhole(TestAgents agents) throws Exception {
         try (KeyWriter writer = new KeyWriter(agents.get(0).endpoint())) {
             List<String> changes = new ArrayList<>();
             long revision = 0;
@@ -179,9 +202,7 @@ final class DataApiIT {
             assertEquals(
                     changes.subList(0, 4),
                     readHistory(agents.get(0), "/large", DataQuery.all().revision(revision - 1)));
-            String error = expectProblem(() -> readHistory(agents.get(0), "/large", DataQuery.all()))
-                    .detail();
-            assertTrue(error.contains("exceeds the agent's limit"), error);
+            assertEquals(changes, readHistory(agents.get(0), "/large", DataQuery.all()));
         }
     }
 

@@ -104,7 +104,7 @@ class DataReaderAuthIT {
     }
 
     private static void readHistory(DataReader reader, String key) throws Exception {
-        reader.history(new HistoryQuery(key.getBytes(UTF_8), 0, false), new RecordingOutput());
+        reader.history(new HistoryQuery(key.getBytes(UTF_8), false, false, 0, false), new RecordingOutput());
     }
 
     private static DatabaseUsage usage(DataReader reader, String prefix) throws Exception {

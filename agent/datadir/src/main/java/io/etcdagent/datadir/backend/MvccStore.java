@@ -1,8 +1,8 @@
 package io.etcdagent.datadir.backend;
 
+import java.util.function.Predicate;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
-import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.UnsafeByteOperations;
 import io.avaje.jsonb.Json;
 import io.etcdagent.datadir.CorruptionCollector;
@@ -39,7 +39,7 @@ import org.jspecify.annotations.Nullable;
  * Reads keys, leases and members from a database file, following the schema in etcd's {@code server/storage/schema} and
  * {@code server/storage/mvcc} packages. etcd may have the file open: {@link #read} either sees a single commit or
  * fails. Corrupt parts are reported and skipped. As in etcd itself, all keys are held in memory, except by
- * {@link #usage}.
+ * {@link #usage} and a filtered {@code forEachChange}.
  */
 public final class MvccStore {
 
@@ -62,9 +62,6 @@ public final class MvccStore {
 
     /** The most that an mvccpb.KeyValue has besides its key and value: six tags, each with a varint. */
     private static final int MAX_FRAMING_BYTES = 6 * 11;
-
-    /** About how much memory a {@link Change} takes besides its key and value. */
-    private static final int CHANGE_OVERHEAD_BYTES = 160;
 
     private final BoltFile file;
     private final CorruptionCollector corruptions = new CorruptionCollector();
@@ -388,17 +385,26 @@ public final class MvccStore {
             throws IOException, CorruptionException {
         PackedSize packed = new PackedSize(file.meta().pageSize());
         BoltFile.ElementVisitor reader = (page, index) -> {
-            long storedBytes = Page.ELEMENT_BYTES + page.key(index).size() + page.valueLength(index);
-            packed.add(storedBytes);
-            long bytesBeforeValue = countBytesBeforeValue(page.valueStart(index, MAX_FRAMING_BYTES));
-            page.visit(index, page.valueStart(index, bytesBeforeValue), (key, start) -> {
-                if (mainRevision(key) <= revision && !isRevisionBump(key, start)) {
-                    visitor.accept(parseEntry(key, start, storedBytes));
-                }
-            });
+            packed.add(countStoredBytes(page, index, page.key(index)));
+            visitWithoutValue(page, index, revision, visitor);
         };
         long bucketBytes = file.walk("key", BoltFile.Order.DESCENDING, reader, corruptions);
         return Math.max(0, bucketBytes - packed.bytes());
+    }
+
+    /** Passes on an entry of the key bucket, unless it is after the revision. */
+    private void visitWithoutValue(Page page, int index, long revision, Consumer<UsageCounter.Entry> visitor)
+            throws IOException, CorruptionException {
+        long bytesBeforeValue = countBytesBeforeValue(page.valueStart(index, MAX_FRAMING_BYTES));
+        page.visit(index, page.valueStart(index, bytesBeforeValue), (key, start) -> {
+            if (mainRevision(key) <= revision && !isRevisionBump(key, start)) {
+                visitor.accept(parseEntry(key, start, countStoredBytes(page, index, key)));
+            }
+        });
+    }
+
+    private static long countStoredBytes(Page page, int index, ByteString key) {
+        return Page.ELEMENT_BYTES + key.size() + page.valueLength(index);
     }
 
     /** Returns an upper bound for the offset of the value in an mvccpb.KeyValue, whose first field is the key. */
@@ -469,57 +475,49 @@ public final class MvccStore {
     public record Changes(long revision, List<Change> changes) {}
 
     /**
-     * Returns the uncompacted revisions of a key, oldest first.
+     * Returns the uncompacted revisions of the selected keys, oldest first.
      *
      * @param requestedRevision the last revision to include, or empty for the latest
      * @param allChanges false to return only the last change
      * @throws IOException if the revision is compacted or in the future
      */
-    public Changes history(OptionalLong requestedRevision, byte[] name, boolean allChanges)
+    public Changes history(OptionalLong requestedRevision, Predicate<ByteString> keys, boolean allChanges)
             throws IOException, CorruptionException {
         long revision = resolveRevision(requestedRevision);
-        ByteString key = ByteString.copyFrom(name);
         List<Change> history = new ArrayList<>();
-        forEachChange(revision, change -> {
-            if (change.key().equals(key)) {
-                if (!allChanges) {
-                    history.clear();
-                }
-                history.add(change);
+        forEachChange(revision, /* newestFirst= */ false, (key, valueBytes) -> keys.test(key), change -> {
+            if (!allChanges) {
+                history.clear();
             }
+            history.add(change);
         });
         return new Changes(revision, history);
     }
 
-    /**
-     * Like {@link #history}, for a caller with little memory. It reads no value of another key.
-     *
-     * @param revision the last revision to include
-     * @param beforeEntry may throw an unchecked exception to abort the read
-     * @return all changes, or empty if they would take more than {@code maxBytes} of memory
-     */
-    public Optional<List<Change>> boundedHistory(long revision, byte[] name, long maxBytes, Runnable beforeEntry)
+    /** Selects changes before their values are read. */
+    @FunctionalInterface
+    public interface ChangeFilter {
+        /** Is called for every entry, and may throw an unchecked exception to abort the read. */
+        boolean test(ByteString key, long valueBytes);
+    }
+
+    /** Visits the selected changes up to a revision, one at a time. It reads no other value. */
+    public void forEachChange(long revision, boolean newestFirst, ChangeFilter filter, Consumer<Change> visitor)
             throws IOException, CorruptionException {
-        // The key is the first field of an mvccpb.KeyValue.
-        byte[] keyField = new byte[CodedOutputStream.computeByteArraySize(1, name)];
-        CodedOutputStream.newInstance(keyField).writeByteArray(1, name);
-        ByteString start = ByteString.copyFrom(keyField);
-        List<Change> history = new ArrayList<>();
-        AtomicLong bytes = new AtomicLong();
+        boolean[] isSelected = {false};
         BoltFile.ElementVisitor reader = (page, index) -> {
-            beforeEntry.run();
-            if (page.valueStart(index, start.size()).equals(start)
-                    && mainRevision(page.key(index)) <= revision
-                    && bytes.addAndGet(page.valueLength(index) + CHANGE_OVERHEAD_BYTES) <= maxBytes) {
-                // Copy the entry, so that it does not retain its page.
-                page.visit(
-                        index,
-                        (key, value) ->
-                                history.add(parseChange(key, UnsafeByteOperations.unsafeWrap(value.toByteArray()))));
+            isSelected[0] = false;
+            visitWithoutValue(
+                    page,
+                    index,
+                    revision,
+                    entry -> isSelected[0] =
+                            filter.test(UnsafeByteOperations.unsafeWrap(entry.key()), entry.valueBytes()));
+            if (isSelected[0]) {
+                page.visit(index, (key, value) -> visitor.accept(parseChange(key, value)));
             }
         };
-        file.walk("key", BoltFile.Order.ASCENDING, reader, corruptions);
-        return bytes.get() <= maxBytes ? Optional.of(history) : Optional.empty();
+        file.walk("key", newestFirst ? BoltFile.Order.DESCENDING : BoltFile.Order.ASCENDING, reader, corruptions);
     }
 
     /**
@@ -754,7 +752,7 @@ public final class MvccStore {
     }
 
     /** Returns the requested or latest revision, and verifies that the file contains it. */
-    private long resolveRevision(OptionalLong requestedRevision) throws IOException, CorruptionException {
+    public long resolveRevision(OptionalLong requestedRevision) throws IOException, CorruptionException {
         Compaction compaction = readCompaction();
         long latest = latestRevision(compaction);
         long revision = requestedRevision.orElse(latest);

@@ -1,5 +1,6 @@
 package io.etcdagent.datadir.backend;
 
+import com.google.protobuf.ByteString;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -64,7 +65,7 @@ class CorruptDatabaseIT {
                 MvccStore::members,
                 MvccStore::leases,
                 store -> store.usage(OptionalLong.empty(), new byte[0], OptionalInt.empty(), count -> {}),
-                store -> store.history(OptionalLong.empty(), new byte[] {'a'}, true))) {
+                store -> store.history(OptionalLong.empty(), ByteString.copyFromUtf8("a")::equals, true))) {
             try {
                 Object value = MvccStore.read(file, query).value();
                 valid &= !(value instanceof BoltCheck.CheckResult result) || result.valid();
