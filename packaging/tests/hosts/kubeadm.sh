@@ -19,10 +19,10 @@ scenario_kubeadm_inspection() {
     local i
     for i in {1..8}; do head -c 1000000 /dev/zero | assert etcdctl_with_long_timeout host1 put /large >/dev/null || return 1; done
     assert exits_with 0 ctl host1 prefixes && log "$output" && assert output_lacks 'not measured' || return 1
-    assert grep -qE '6.7 MiB +1  /large$' <<<"$output" || return 1
+    assert grep -qE '6.7 MiB +1 +8  /large$' <<<"$output" || return 1
     assert exits_with 0 ctl host1 prefixes /registry/ && log "$output" || return 1
     assert exits_with 0 ctl host1 get /registry/namespaces/default && log "$output" || return 1
-    assert output_contains 'v1 Namespace default' && assert output_contains '--raw | auger decode'
+    assert output_contains 'kind: Namespace' && assert output_contains 'name: default'
 }
 
 scenario_kubeadm_refusals() {

@@ -62,10 +62,67 @@ scenario_apiserver_nodes_are_drained() {
     assert on_admin systemctl stop kube-apiserver
 }
 
+# kubectl itself reads the YAML of "get", so it is also judged by the parser that users give it to.
+scenario_apiserver_objects_are_decoded() {
+    local apiserver_host=$admin_host entry differing=()
+    assert create_operator && assert start_apiserver && assert await 120 kube_request GET /readyz >/dev/null && assert install_kubectl || return 1
+    assert await 30 create_config_map first && assert kubectl_on_admin create -f - <"$lib_directory/objects.yaml" >/dev/null || return 1
+    assert await 30 kube_request POST /apis/example.org/v1/namespaces/default/widgets \
+        -d '{"apiVersion":"example.org/v1","kind":"Widget","metadata":{"name":"sample"},"spec":{"on":"off","size":1.5,"list":[null,{},"<&>"]}}' >/dev/null || return 1
+    # A new claim is stored without its phase, which the API server fills in on reading. An update stores it.
+    assert kubectl_on_admin label persistentvolumeclaim sample updated=true >/dev/null || return 1
+    for entry in "${stored_objects[@]}"; do object_matches_kubectl "${entry%%=*}" "${entry#*=}" || differing+=("$entry"); done
+    assert [ -z "${differing[*]}" ] || return 1
+    log "    ${#stored_objects[@]} kinds agree with kubectl"$'\n'"$(ctl host1 get /registry/leases/default/sample)"
+
+    assert exits_with 0 ctl host1 get /registry/podtemplates/default/sample && assert output_contains 'the provider aescbc and the key key1' || return 1
+    assert exits_with 0 ctl host1 snapshot /root/objects.db && assert kubectl_on_admin label secret sample later=true >/dev/null || return 1
+    assert exits_with 0 ctl host1 get /registry/secrets/default/sample --file /root/objects.db && assert output_contains 'password: c2VjcmV0' || return 1
+    assert exits_with 0 ctl host1 get /registry/secrets/ --prefix --history && assert [ "$(grep -c '^kind: Secret' <<<"$output")" = 2 ] || return 1
+    assert on_admin systemctl stop kube-apiserver
+}
+
+scenario_apiserver_sees_undeleted_objects() {
+    local name
+    assert start_apiserver && assert await 120 kube_request GET /readyz >/dev/null && assert await 30 kube_request DELETE "$config_maps" >/dev/null || return 1
+    assert exits_with 0 load compact || return 1
+    for name in one three two; do assert await 30 create_config_map "$name" || return 1; done
+    assert kube_request DELETE "$config_maps" >/dev/null && assert await 30 has_config_maps '' || return 1
+    assert exits_with 0 ctl host2 undelete /registry/configmaps/default/ --yes && log "$output" && assert output_contains kube-controller-manager || return 1
+    assert await 30 has_config_maps 'one three two' || return 1
+    assert kube_request PUT "$config_maps/two" -d "$(kube_request GET "$config_maps/two")" >/dev/null || return 1
+    assert on_host host1 systemctl stop kube-apiserver
+}
+
 # --- Fixtures --------------------------------------------------------------------------------------
 
 apiserver_host=host1
 config_maps=/api/v1/namespaces/default/configmaps
+
+# Each is kubectl's name of a resource, and the key of its object in objects.yaml.
+stored_objects=(
+    namespaces=namespaces/sample nodes=minions/sample services=services/specs/default/sample ingresses=ingress/default/sample
+    widgets=example.org/widgets/default/sample
+)
+for resource in serviceaccounts configmaps secrets pods deployments statefulsets controllerrevisions cronjobs events leases persistentvolumeclaims \
+    endpointslices poddisruptionbudgets horizontalpodautoscalers; do
+    stored_objects+=("$resource=$resource/default/sample")
+done
+for resource in persistentvolumes clusterroles storageclasses runtimeclasses validatingwebhookconfigurations validatingadmissionpolicies; do
+    stored_objects+=("$resource=$resource/sample")
+done
+
+kubectl_on_admin() { on_host "$admin_host" env HOME=/root kubectl "$@"; }
+
+# object_matches_kubectl RESOURCE KEY: asks kubectl for the version in which the object is stored.
+object_matches_kubectl() {
+    local version
+    ctl host1 get "/registry/$2" | sed 1,2d | sed '/^  lease /d' >"$hosts_work/object.yaml" &&
+        kubectl_on_admin patch --local --type merge --patch '{}' --show-managed-fields -o json -f - <"$hosts_work/object.yaml" >"$hosts_work/stored.json" || return 1
+    version=$(json_value '".".join(reversed(("/" + document["apiVersion"]).split("/")[-2:]))' <"$hosts_work/stored.json")
+    kubectl_on_admin get "$1.$version" "${2##*/}" --show-managed-fields -o json >"$hosts_work/served.json" </dev/null &&
+        exits_with 0 python3 "$lib_directory/compare_object.py" "$hosts_work/served.json" "$hosts_work/stored.json"
+}
 
 start_apiserver() {
     local root directory=/etc/kubernetes
@@ -74,6 +131,11 @@ start_apiserver() {
     install -D -m 0600 -t "$root$directory" "$ca_directory"/{ca,client,client-key}.pem || return 1
     openssl genrsa -out "$root$directory/accounts.pem" 2048 2>/dev/null || return 1
     echo 'test-token,admin,1,system:masters' >"$root$directory/tokens.csv"
+    cat >"$root$directory/encryption.yaml" <<END
+apiVersion: apiserver.config.k8s.io/v1
+kind: EncryptionConfiguration
+resources: [{resources: [podtemplates], providers: [{aescbc: {keys: [{name: key1, secret: $(head -c 32 /dev/zero | base64)}]}}]}]
+END
     cat >"$root/etc/systemd/system/kube-apiserver.service" <<END
 [Service]
 WorkingDirectory=$directory
@@ -81,7 +143,7 @@ TimeoutStopSec=5
 ExecStart=/usr/local/bin/kube-apiserver --etcd-servers=https://host1:2379,https://host2:2379,https://host3:2379 \\
     --etcd-cafile=ca.pem --etcd-certfile=client.pem --etcd-keyfile=client-key.pem --advertise-address=$(host_address "$apiserver_host") \\
     --service-account-key-file=accounts.pem --service-account-signing-key-file=accounts.pem --service-account-issuer=test \\
-    --token-auth-file=tokens.csv --service-cluster-ip-range=10.96.0.0/24 --cert-dir=$directory
+    --token-auth-file=tokens.csv --service-cluster-ip-range=10.96.0.0/24 --cert-dir=$directory --encryption-provider-config=encryption.yaml
 END
     on_host "$apiserver_host" sh -c 'systemctl daemon-reload && systemctl start kube-apiserver'
 }

@@ -47,6 +47,8 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/incidents.sh"
 # shellcheck source=packaging/tests/hosts/drain.sh
 . "$lib_directory/drain.sh"
+# shellcheck source=packaging/tests/hosts/inspect.sh
+. "$lib_directory/inspect.sh"
 # shellcheck source=packaging/tests/hosts/evidence.sh
 . "$lib_directory/evidence.sh"
 # shellcheck source=packaging/tests/hosts/causes.sh

@@ -41,13 +41,13 @@ scenario_runbook_keys_from_backup() {
             expected=$("${client[@]}" get --prefix --hex /shop/) && assert "${client[@]}" del --prefix /shop/ &&
             assert "${client[@]}" put /shop/config new
     } >/dev/null || return 1
-    assert run_runbook 'Save the script that copies keys' && assert run_runbook 'Copy the keys from a backup' &&
+    assert run_runbook 'Take the keys from a backup' &&
         assert [ "$("${client[@]}" get --prefix --hex /shop/)" = "$expected" ] &&
         assert run_runbook 'Reset a key to its value in a backup' && assert [ "$("${client[@]}" get --print-value-only /shop/config)" = old ] &&
         assert grep -qx new "$(host_root host1)"/root/values.*/replaced
 }
 
-# etcd-io/etcd#13328. The history has values that the backup lacks, and a compaction after the first step does no harm.
+# etcd-io/etcd#13328. The history has values that the backup lacks.
 scenario_runbook_keys_from_history() {
     local deletion_revision expected client=(etcdctl_with_long_timeout host1)
     assert "${client[@]}" put /shop/config changed-after-the-backup >/dev/null || return 1
@@ -57,23 +57,17 @@ scenario_runbook_keys_from_history() {
     deletion_revision=$(sed -n 's/.*"revision":\([0-9]*\).*/\1/p' <<<"$output")
     assert "${client[@]}" put /later kept >/dev/null || return 1
 
-    assert run_runbook 'Find the revision of the deletion' || return 1
-    assert "${client[@]}" compact "$deletion_revision" >/dev/null || return 1
-    assert run_runbook 'Save the script that copies keys' || return 1
-    assert run_runbook 'Copy the keys from the history' || return 1
+    assert run_runbook "Take the keys from etcd's history" || return 1
     assert [ "$("${client[@]}" get --prefix --hex /shop/)" = "$expected" ] || return 1
     assert [ "$("${client[@]}" get --print-value-only /later)" = kept ]
 }
 
+# etcd-io/etcd#11339. One client rewrites a key, another creates and deletes keys, and the largest prefixes never change.
 scenario_runbook_hot_keys() {
-    local writer status=0
-    assert put_repeatedly /app/counter 1 1000 || return 1
-    while put_repeatedly /app/counter 1 50; do sleep 0.5; done &
-    writer=$!
-    assert run_runbook 'Find the keys that are written most' || status=1
-    kill "$writer"
-    wait "$writer" 2>/dev/null
-    return "$status"
+    assert load fill /catalog/ 8000 600 && assert load compact && assert load busy 400 || return 1
+    assert run_runbook 'Find the keys that are written most' || return 1
+    assert [ "$(sed -n '/PREFIX$/,$s/.*  //p' <<<"$output" | sed -n 2,4p | xargs)" = '/jobs/ /election/leader /catalog/' ] || return 1
+    assert etcdctl_with_long_timeout host1 del --prefix /catalog/ >/dev/null
 }
 
 scenario_runbook_restart() {
@@ -420,7 +414,7 @@ run_runbook() {
 # Replaces the guides' example values with those of the test hosts.
 localize_runbook() {
     sed -E -e 's/\betcd-([1-4])\b/host\1/g' -e 's|https://10[.]0[.]0[.]([1-4])|https://10.77.0.1\1|g' -e 's/\bprod\b/test/g' \
-        -e "s/deleted at revision 21\$/deleted at revision ${deletion_revision:-}/" -e "s/--rev 20\$/--rev $((${deletion_revision:-0} - 1))/" \
+        -e "s/--rev 20 /--rev $((${deletion_revision:-0} - 1)) /" \
         -e "s/etcd-20270104T015641Z-r2968[.]db/${upgrade_backup:-}/" \
         -e "s#/var/lib/etcd(/|\$)#$(data_directory)\\1#g" -e "s|https://s3[.]example[.]org|http://$s3_address|"
 }

@@ -22,7 +22,7 @@ The installation scenario always runs first.
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, units, membership, power_cuts, security, guard, upgrade,
                    procedures, advice, incidents, evidence, causes, quiet, large_database, limits, packages, ansible, remote,
-                   restore, backups, maintenance, patch_day, disturbances, facts, comparison, defragment, drain, history, runbook, release, smoke or platforms;
+                   restore, backups, maintenance, patch_day, disturbances, facts, inspect, comparison, defragment, drain, history, runbook, release, smoke or platforms;
                    needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image, or 3.6 for kubeadm
@@ -74,6 +74,7 @@ all_scenarios() {
     scenarios_in limits.sh
     scenarios_in defragment.sh
     scenarios_in drain.sh
+    scenarios_in inspect.sh
     scenarios_in advice.sh
     scenarios_in incidents.sh
     scenarios_in evidence.sh
@@ -195,7 +196,7 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray|kubeadm) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|units|membership|power_cuts|security|large_database|limits|guard|upgrade|procedures|advice|incidents|evidence|facts|causes|quiet|packages|ansible|remote|restore|backups|maintenance|patch_day|disturbances|comparison|defragment|drain|history|runbook|release|smoke|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|units|membership|power_cuts|security|large_database|limits|guard|upgrade|procedures|advice|incidents|evidence|facts|inspect|causes|quiet|packages|ansible|remote|restore|backups|maintenance|patch_day|disturbances|comparison|defragment|drain|history|runbook|release|smoke|platforms) ]] || { usage >&2; exit 2; }
     if [ "$layout" = kubeadm ]; then version=${version:-3.6}; else version=${version:-3.4}; fi
     failures=0
     deadline=$((SECONDS + 60 * limit))

@@ -692,6 +692,32 @@ paths:
               schema: { type: string }
         default: { $ref: "#/components/responses/Problem" }
 
+  /v1/undelete:
+    put:
+      operationId: undelete
+      x-role: operate
+      summary: Create keys that are absent
+      description: |
+        The body consists of frames, each of which is a length as four bytes in network order, and that many bytes. The first
+        frame is an UndeleteRequest as JSON. Each key follows as a frame with its name and one with its value, which may have
+        8 MiB together. Requires a Content-Length.
+
+        The agent creates the keys in that order, without a lease. It leaves a key that exists as it is, so the request can be
+        repeated. It stops before the database reaches 95% of its quota, and at a key of the agents or one without the prefix.
+        What it has created by then stays. Only the `outcome` tells whether it has succeeded.
+      requestBody:
+        required: true
+        content:
+          application/octet-stream:
+            schema: { type: string, format: binary }
+      responses:
+        "200":
+          description: The result.
+          content:
+            application/json:
+              schema: { $ref: "#/components/schemas/UndeleteResult" }
+        default: { $ref: "#/components/responses/Problem" }
+
   /v1/keys:
     get:
       operationId: keys
@@ -764,10 +790,30 @@ paths:
       description: |
         Uses the same line format as /v1/keys, with an event for each put and deletion. The agent reads its own member's
         database, so that member must be running. If authentication is enabled, the agent's etcd user must have the root
-        role. A history of more than 4 MiB ends with a `conflict` problem.
+        role. The events can be relied on only once the trailer has arrived. The response ends with a `conflict` problem at a
+        value of more than 4 MiB, or if it is not read within a minute plus six seconds for each 50 MiB of the database.
       parameters:
         - $ref: "#/components/parameters/Revision"
         - $ref: "#/components/parameters/Consistency"
+      responses:
+        "200": { $ref: "#/components/responses/Lines" }
+        default: { $ref: "#/components/responses/Problem" }
+
+  /v1/changes:
+    get:
+      operationId: changes
+      x-role: inspect
+      summary: List the changes to the keys under a prefix since the last compaction
+      description: Like /v1/keys/{key}/history, for all keys that have or had the prefix.
+      parameters:
+        - $ref: "#/components/parameters/Prefix"
+        - $ref: "#/components/parameters/Revision"
+        - $ref: "#/components/parameters/Consistency"
+        - name: newestFirst
+          in: query
+          description: Begin with the latest change instead of the oldest.
+          example: true
+          schema: { type: boolean, default: false }
       responses:
         "200": { $ref: "#/components/responses/Lines" }
         default: { $ref: "#/components/responses/Problem" }
@@ -776,7 +822,7 @@ paths:
     get:
       operationId: prefixes
       x-role: inspect
-      summary: Measure what takes the space of the database, by slash-delimited prefix
+      summary: Measure what takes the space of the database and what is written most, by slash-delimited prefix
       description: |
         Uses the same line format as /v1/keys. The header is followed by any number of `progress` lines, one `usage` line,
         and one line per key or prefix, largest first. Each key is counted in exactly one of them. If there are too many
@@ -789,7 +835,7 @@ paths:
         - name: depth
           in: query
           example: 3
-          description: The level below the requested prefix at which to split. By default, up to ten lines descend to where the bytes are.
+          description: The level below the requested prefix at which to split. By default, up to ten lines descend to where the bytes and the writes are.
           schema: { type: integer, format: int32, minimum: 0, maximum: 32 }
         - $ref: "#/components/parameters/Revision"
         - $ref: "#/components/parameters/Consistency"
@@ -1916,7 +1962,7 @@ components:
     RequestKind:
       description: What an operator has asked for.
       type: string
-      x-extensible-enum: [start, stop, stop-and-start, guarded-restart, guarded-reboot, restart, reboot, upgrade, defragment, clear-alarm, leave, remove, recover, join, rebuild, restore, rolling-restart, rolling-reboot, rolling-upgrade, rolling-defragment]
+      x-extensible-enum: [start, stop, stop-and-start, guarded-restart, guarded-reboot, restart, reboot, upgrade, defragment, clear-alarm, undelete, leave, remove, recover, join, rebuild, restore, rolling-restart, rolling-reboot, rolling-upgrade, rolling-defragment]
 
     RequestOutcome:
       description: "`undone`: the changes were taken back. `unfinished`: the client has not carried out the rest, or not yet."
@@ -1930,7 +1976,7 @@ components:
       properties:
         id: { type: string, description: "That of the rollout, the `requestId`, or else that of the first operation." }
         kind: { $ref: "#/components/schemas/RequestKind" }
-        subject: { type: string, description: "The program, the backup, the version or the other member that the request names." }
+        subject: { type: string, description: "The program, the backup, the version, the other member or the prefix that the request names. A prefix requires the role inspect." }
         outcome: { $ref: "#/components/schemas/RequestOutcome" }
         reason: { type: string }
         requestedBy: { type: string }
@@ -2239,8 +2285,41 @@ components:
         quotaBytes: { type: integer, format: int64, description: Absent if the quota is unknown or disabled. }
         liveBytes: { type: integer, format: int64, description: The size of all current keys and values. Absent if not all were read. }
         oldRevisionBytes: { type: integer, format: int64, description: The stored size of what a compaction would free. Absent if it was not measured. }
+        writes: { $ref: "#/components/schemas/WritesView" }
         limitation: { type: string, description: Why old revisions were not measured. }
         next: { type: array, items: { $ref: "#/components/schemas/NextStep" }, description: "The steps that free space, if that is needed." }
+
+    WritesView:
+      description: The puts and deletions of all keys since the last compaction. A transaction counts once for each key.
+      type: object
+      required: [count, compactedRevision]
+      properties:
+        count: { type: integer, format: int64 }
+        compactedRevision: { type: integer, format: int64, description: 0 if the database has never been compacted. }
+        seconds: { type: integer, format: int64, description: About how long ago the first of them was. Absent if the agent has not seen that time. }
+
+    UndeleteRequest:
+      description: The first frame of the body of PUT /v1/undelete.
+      type: object
+      additionalProperties: false
+      required: [prefix]
+      properties:
+        prefix: { type: string, contentEncoding: base64, description: The prefix that all keys have. The history shows it. }
+        keys: { type: integer, format: int64, minimum: 0, description: The number of keys that follow. }
+        bytes: { type: integer, format: int64, minimum: 0, description: The size of their names and values. }
+        dryRun: { type: boolean, description: Only check that etcd has room for them. No keys follow. }
+
+    UndeleteResult:
+      description: What the agent has done with the keys.
+      type: object
+      required: [outcome, created, existing, lacksSpace, agentPrefix]
+      properties:
+        outcome: { $ref: "#/components/schemas/RequestOutcome" }
+        created: { type: integer, format: int64, description: How many keys etcd has confirmed as created. }
+        existing: { type: integer, format: int64, description: "How many existed by their turn, and were left as they are." }
+        cause: { type: string, description: Why it has not succeeded. }
+        lacksSpace: { type: boolean, description: Whether that cause is etcd's quota. }
+        agentPrefix: { type: string, description: "The prefix of the agents' own keys, which are refused." }
 
     PrefixSizeView:
       description: The totals of one key or prefix. Each key is counted in exactly one line of a stream.
@@ -2252,6 +2331,7 @@ components:
         keys: { type: integer, format: int64, description: The number of current keys. }
         bytes: { type: integer, format: int64, description: The size of the current keys and values. }
         oldRevisionBytes: { type: integer, format: int64, description: The stored size of overwritten and deleted revisions. Absent if it was not measured. }
+        writes: { type: integer, format: int64, description: The puts and deletions since the last compaction. Absent if they were not counted. }
 
     LeaseView:
       description: A lease.

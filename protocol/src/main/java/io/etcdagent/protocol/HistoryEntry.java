@@ -17,7 +17,7 @@ import org.jspecify.annotations.Nullable;
  * of a rollout. Times are ISO 8601 instants.
  *
  * @param id that of the rollout, the {@link OperationRequest#requestId}, or else that of the first operation
- * @param subject the program, the backup, the version or the other member that the request names
+ * @param subject the program, the backup, the version, the other member or the prefix that the request names
  * @param endedAt null while the request is ongoing or paused
  * @param count how often the request was made, if it has changed nothing each time; otherwise 1
  * @param parts oldest first

@@ -124,7 +124,8 @@ public record InspectLine(
      * @param seconds about how long ago the first of them was, or null if the agent has not seen that time
      */
     @Json
-    public record WritesView(long count, long compactedRevision, @Nullable Long seconds) {}
+    public record WritesView(
+            long count, long compactedRevision, @Nullable Long seconds) {}
 
     /**
      * The totals of one key or prefix. Each key is counted in exactly one line of a stream.

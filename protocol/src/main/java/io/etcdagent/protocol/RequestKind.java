@@ -17,6 +17,7 @@ public enum RequestKind implements WireEnum {
     UPGRADE("upgrade", "to"),
     DEFRAGMENT("defragmentation", ""),
     CLEAR_ALARM("NOSPACE cleanup", ""),
+    UNDELETE("undelete", "of"),
     LEAVE("leave", ""),
     REMOVE("removal", "of"),
     RECOVER("recovery", ""),

@@ -21,6 +21,7 @@ import io.etcdagent.ctl.health.HealthCommands.HealthCommand;
 import io.etcdagent.ctl.health.HistoryCommand;
 import io.etcdagent.ctl.inspect.DataCommands;
 import io.etcdagent.ctl.inspect.DbCommand;
+import io.etcdagent.ctl.inspect.UndeleteCommand;
 import io.etcdagent.ctl.inspect.WalCommand;
 import io.etcdagent.ctl.operate.AcceptRollbackCommand;
 import io.etcdagent.ctl.operate.AlarmsCommand;
@@ -175,6 +176,7 @@ public final class Main {
         commands.put("rollout", RolloutCommands.RolloutCommand::commandLine);
         commands.put("diagnose", DiagnoseCommand::new);
         commands.put("recover", OperationCommands.RecoverCommand::new);
+        commands.put("undelete", UndeleteCommand::new);
         commands.put("restore", OperationCommands.RestoreCommand::new);
         commands.put("rebuild", OperationCommands.RebuildCommand::new);
         commands.put("accept-rollback", AcceptRollbackCommand::new);

@@ -1,7 +1,5 @@
 package io.etcdagent.ctl;
 
-import io.etcdagent.protocol.InspectLine.WritesView;
-import java.util.function.Function;
 import static io.etcdagent.ctl.ResponseFixtures.problem;
 import static io.etcdagent.protocol.client.FakeAgent.lines;
 import static io.etcdagent.protocol.client.FakeAgent.truncatedLines;
@@ -17,6 +15,7 @@ import io.etcdagent.protocol.InspectLine.InspectTrailer;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
@@ -30,6 +29,7 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
+import java.util.function.Function;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -168,7 +168,8 @@ final class DataCommandsTest extends CtlFixture {
     void prefixes_readThroughApi_saysWhatIsMissing() throws IOException {
         startAgent(lines(
                 HEADER,
-                InspectLine.of(new DatabaseUsage(58 << 20, 64L << 20, 3L << 20, null, null, "db does not exist", List.of())),
+                InspectLine.of(
+                        new DatabaseUsage(58 << 20, 64L << 20, 3L << 20, null, null, "db does not exist", List.of())),
                 InspectLine.of(new PrefixSizeView("L2Ev", true, 10, 3 << 20, null, null)),
                 TRAILER));
 
@@ -188,8 +189,8 @@ final class DataCommandsTest extends CtlFixture {
         List<NextStep> steps = IntStream.range(0, 12)
                 .mapToObj(i -> NextStep.manual("Step " + i))
                 .toList();
-        List<InspectLine> response =
-                new ArrayList<>(List.of(HEADER, InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, null, steps))));
+        List<InspectLine> response = new ArrayList<>(
+                List.of(HEADER, InspectLine.of(new DatabaseUsage(999, null, 100L, 10L, null, null, steps))));
         for (int i = 0; i < 10; i++) {
             response.add(InspectLine.of(new PrefixSizeView("L2E" + i, false, 1, 10, 1L, 1L)));
         }

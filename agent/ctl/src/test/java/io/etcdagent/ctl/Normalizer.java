@@ -68,6 +68,8 @@ final class Normalizer implements UnaryOperator<String> {
         addRule("(?m)(?<= by )(user \\d+|" + Pattern.quote(System.getProperty("user.name")) + ")(?= on |,|$)", "root");
         addRule("127\\.0\\.0\\.1:\\d{5}", "127.0.0.1:<port>");
         addRule("(?i)(\\b(?:pid|token|revision|index|term|entry|created at|latest:)|--rev) \\d+", "$1 <n>");
+        addRule("(?m)^\\d+ writes?\\b", "<n> writes");
+        addRule("(?<=FIRST KEY\\n) +\\d+", " ".repeat(20) + "<n>");
         addRule("([rR]evision\":|-r)\\d+", "$1<n>");
         addRule("\\(at least \\d+ entries\\)", "(at least <n> entries)");
         // The revision columns of keys and tables vary, because the agents also write to etcd.

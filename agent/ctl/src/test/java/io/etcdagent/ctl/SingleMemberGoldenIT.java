@@ -64,10 +64,15 @@ final class SingleMemberGoldenIT {
             cluster.run(node, "get /app/config --history");
             cluster.run(node, "get /app/config --history --rev " + firstRevision + " -o json");
             cluster.run(node, "get /app/ --history");
+            cluster.run(node, "get /app/c --history --prefix");
+            cluster.run(node, "undelete /app/ --dry-run");
+            cluster.run(node, "undelete /app/");
+            cluster.run(node, "undelete /app/", "y");
+            cluster.run(node, "undelete /app/ -y");
+            cluster.run(node, "undelete /none/ -y");
             for (int i = 0; i < 40; i++) {
                 etcdctl.run("put", "/busy", "x".repeat(110_000));
             }
-            cluster.run(node, "get /busy --history");
 
             // The database is now too large for the buffers, so these downloads stay open.
             AgentClient client = node.agent().client();
@@ -85,6 +90,7 @@ final class SingleMemberGoldenIT {
             cluster.comment("The history was compacted.");
             cluster.run(node, "keys /app/ --rev " + firstRevision);
             cluster.run(node, "get /app/config --history --rev " + firstRevision);
+            cluster.run(node, "undelete /app/ -y --rev " + firstRevision);
 
             etcdctl.run("user", "add", "root:secret");
             etcdctl.run("auth", "enable");

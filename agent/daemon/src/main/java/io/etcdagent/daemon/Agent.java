@@ -212,15 +212,7 @@ public final class Agent implements AutoCloseable {
                 context, cluster, monitors, checks, operations, rollouts, invalidValues, host.listenerError());
         healthPipeline = HealthPipeline.create(context, cluster, monitors, reports);
         api = AgentApi.create(
-                context,
-                cluster,
-                services,
-                monitors,
-                reports,
-                restore,
-                storage.reads(),
-                counters,
-                selfRestart::checkBefore);
+                context, cluster, services, monitors, reports, restore, storage, counters, selfRestart::checkBefore);
     }
 
     // ---- lifecycle ----

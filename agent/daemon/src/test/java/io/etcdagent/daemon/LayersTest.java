@@ -58,13 +58,14 @@ class LayersTest {
             operation  | host etcd cluster request
             restart    | host etcd cluster operation
             inspect    | host etcd cluster
+            undelete   | host etcd cluster operation inspect
             recover    | host etcd cluster operation
             backup     | host etcd cluster operation inspect
             space      | host etcd cluster operation inspect
             restore    | host etcd cluster operation inspect recover backup
             rollout    | host etcd cluster operation space
             health     | host etcd cluster operation restart recover backup space restore rollout
-            api        | host etcd cluster operation restart inspect backup space restore rollout health
+            api        | host etcd cluster operation restart inspect undelete backup space restore rollout health
             config     | host etcd cluster operation backup space rollout health api
             """;
 

@@ -1,14 +1,14 @@
 package io.etcdagent.datadir;
 
-import java.util.HashSet;
-import java.util.Set;
 import com.google.protobuf.ByteString;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalInt;
+import java.util.Set;
 
 /**
  * Adds up the sizes and the writes of keys by prefix, like du(1), and splits the total into parts that do not overlap.
@@ -213,9 +213,7 @@ public final class PrefixSizes {
     public List<Size> split() {
         return findParts().stream()
                 .map(Part::size)
-                .sorted(Comparator.comparingLong(Size::bytes)
-                        .reversed()
-                        .thenComparing(BY_PREFIX))
+                .sorted(Comparator.comparingLong(Size::bytes).reversed().thenComparing(BY_PREFIX))
                 .toList();
     }
 

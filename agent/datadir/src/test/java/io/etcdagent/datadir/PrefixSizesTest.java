@@ -50,7 +50,9 @@ class PrefixSizesTest {
 
     @Test
     void split_manyAlike_showsSomeOfThem() {
-        assertEquals("rest of '/config/' 32 keys, 6400000 + 0", splitAlike("/config/team", 25).get(0));
+        assertEquals(
+                "rest of '/config/' 32 keys, 6400000 + 0",
+                splitAlike("/config/team", 25).get(0));
         assertEquals(PrefixSizes.MAX_PARTS, splitAlike("team", 25).size());
         assertEquals(
                 List.of(

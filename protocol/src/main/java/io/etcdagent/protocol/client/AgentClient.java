@@ -24,15 +24,20 @@ import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Routes;
+import io.etcdagent.protocol.UndeleteRequest;
+import io.etcdagent.protocol.UndeleteResult;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
+import io.etcdagent.protocol.transfer.Frames;
 import java.io.IOException;
 import java.io.InputStream;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.LongConsumer;
+import java.util.stream.Stream;
 import org.apache.hc.core5.http.ClassicHttpRequest;
 import org.apache.hc.core5.http.message.BasicClassicHttpRequest;
 import org.jspecify.annotations.Nullable;
@@ -224,15 +229,43 @@ public final class AgentClient {
      */
     public Upload upload(String requestId, InputStream content, long bytes, Duration idleTimeout, LongConsumer progress)
             throws AgentException, IOException {
-        ClassicHttpRequest request = new BasicClassicHttpRequest("PUT", Routes.upload(requestId));
+        return new Upload(put(Routes.upload(requestId), content, bytes, Routes.JSON_LINES, idleTimeout, progress));
+    }
+
+    /**
+     * Creates those of the keys that are absent.
+     *
+     * @param namesAndValues the name of each key, followed by its value. Empty for a dry run
+     * @param progress receives about how many bytes were sent so far
+     */
+    public UndeleteResult undelete(
+            UndeleteRequest request, List<byte[]> namesAndValues, Duration idleTimeout, LongConsumer progress)
+            throws AgentException, IOException {
+        List<byte[]> frames = Stream.concat(Stream.of(Messages.toBytes(request)), namesAndValues.stream())
+                .toList();
+        try (Exchange exchange = put(
+                Routes.UNDELETE, Frames.join(frames), Frames.countBytes(frames), Routes.JSON, idleTimeout, progress)) {
+            return read(exchange, body -> Messages.read(body, UndeleteResult.class));
+        }
+    }
+
+    private Exchange put(
+            String path,
+            InputStream content,
+            long bytes,
+            String expectedType,
+            Duration idleTimeout,
+            LongConsumer progress)
+            throws AgentException, IOException {
+        ClassicHttpRequest request = new BasicClassicHttpRequest("PUT", path);
         request.addHeader("Content-Type", Routes.OCTET_STREAM);
         request.addHeader("Content-Length", bytes);
         request.addHeader("Expect", "100-continue");
-        Exchange exchange = start(request, NO_BODY, Routes.JSON_LINES);
+        Exchange exchange = start(request, NO_BODY, expectedType);
         if (exchange.status() == HTTP_CONTINUE) {
             exchange = exchange.continueWith(content, bytes, idleTimeout, progress);
         }
-        return new Upload(check(exchange, Routes.JSON_LINES));
+        return check(exchange, expectedType);
     }
 
     /** Lists keys in byte order. */

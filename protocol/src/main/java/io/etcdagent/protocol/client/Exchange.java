@@ -89,8 +89,8 @@ final class Exchange implements AutoCloseable {
         long sent = 0;
         try {
             while (sent < bytes) {
-                int count = content.read(chunk, 0, (int) Math.min(chunk.length, bytes - sent));
-                if (count < 0) {
+                int count = content.readNBytes(chunk, 0, (int) Math.min(chunk.length, bytes - sent));
+                if (count == 0) {
                     throw new EOFException("it has become shorter");
                 }
                 connection.setTimeout(idleTimeout);

@@ -309,6 +309,10 @@ public final class DataCommands {
 
         /** Returns the requested revision, or empty for the latest. */
         OptionalLong requested() throws CommandException {
+            return validate(revision);
+        }
+
+        static OptionalLong validate(@Nullable Long revision) throws CommandException {
             if (revision != null && revision < 1) {
                 throw usage("--rev must be at least 1.");
             }

@@ -1,10 +1,8 @@
 package io.etcdagent.ctl.inspect;
 
-import java.util.function.Predicate;
-import com.google.protobuf.ByteString;
-import io.etcdagent.protocol.InspectLine.WritesView;
 import static io.etcdagent.ctl.core.CommandException.usage;
 
+import com.google.protobuf.ByteString;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
@@ -15,6 +13,7 @@ import io.etcdagent.datadir.Corruption;
 import io.etcdagent.datadir.CorruptionCollector;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.PrefixSizes;
+import io.etcdagent.datadir.backend.BoltCheck;
 import io.etcdagent.datadir.backend.MvccStore;
 import io.etcdagent.datadir.backend.MvccStore.Change;
 import io.etcdagent.datadir.wal.LockTable;
@@ -29,6 +28,7 @@ import io.etcdagent.protocol.InspectLine.EventView;
 import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.InspectLine.LeaseView;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
@@ -43,11 +43,15 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /** Reads the database file that {@code --file} names, and prints its keys as if an agent had sent them. */
 record DatabaseFile(EtcdAgentCtl ctl, Path file) {
+
+    private static final NextStep SAVE_COPY =
+            NextStep.here("To save a copy to read", Call.of(Call.Kind.SNAPSHOT, "FILE"));
 
     /** Takes a name that {@code backup list} shows for that backup of this host, unless there is such a file. */
     static DatabaseFile of(EtcdAgentCtl ctl, Path file) throws CommandException {
@@ -142,7 +146,7 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
     }
 
     <T> ExitCode read(MvccStore.Query<T> query, ResultPrinter<T> printer) throws AgentException, CommandException {
-        return read(query, NextStep.here("To save a copy to read", Call.of(Call.Kind.SNAPSHOT, "FILE")), printer);
+        return read(query, SAVE_COPY, printer);
     }
 
     /**
@@ -153,12 +157,38 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
     private <T> ExitCode read(MvccStore.Query<T> query, NextStep ifChanging, ResultPrinter<T> printer)
             throws AgentException, CommandException {
         ctl.agentOptions.requireLocalHost();
+        MvccStore.QueryResult<T> result = run(query, ifChanging);
+        ExitCode code = printer.print(result.value(), result.corruptions());
+        CorruptionCollector corruptions = result.corruptions();
+        if (corruptions.count() == 0) {
+            return code;
+        }
+        throw CommandException.failed(Notice.of(file + " is corrupt. The output is incomplete.")
+                .withDetails(formatCorruptions(corruptions.retained(), corruptions.count()))
+                .withNext(NextStep.here("To check the entire file", new ReadDatabase("check", file))));
+    }
+
+    /** Runs a query whose result is going to be written to etcd, and so checks every page and the checksum first. */
+    <T> T readIntact(MvccStore.Query<T> query) throws CommandException {
+        return run(
+                        store -> {
+                            BoltCheck.CheckResult check = store.checkInParallel();
+                            if (!check.valid()) {
+                                throw new IOException(file + " is corrupt, so nothing is taken from it: "
+                                        + check.corruptions().get(0).problem() + ".");
+                            }
+                            return query.apply(store);
+                        },
+                        SAVE_COPY)
+                .value();
+    }
+
+    private <T> MvccStore.QueryResult<T> run(MvccStore.Query<T> query, NextStep ifChanging) throws CommandException {
         if (!Files.isRegularFile(file) && Files.exists(file)) {
             throw usage(file + " is not a regular file. The database file is member/snap/db in etcd's data directory.");
         }
-        MvccStore.QueryResult<T> result;
         try {
-            result = MvccStore.read(file, query);
+            return MvccStore.read(file, query);
         } catch (NoSuchFileException e) {
             throw new CommandException(ExitCode.USAGE, Notice.of(e.getFile() + " does not exist."), e);
         } catch (AccessDeniedException e) {
@@ -169,14 +199,6 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
         } catch (IOException | CorruptionException e) {
             throw new CommandException(ExitCode.FAILED, Notice.of(String.valueOf(e.getMessage())), e);
         }
-        ExitCode code = printer.print(result.value(), result.corruptions());
-        CorruptionCollector corruptions = result.corruptions();
-        if (corruptions.count() == 0) {
-            return code;
-        }
-        throw CommandException.failed(Notice.of(file + " is corrupt. The output is incomplete.")
-                .withDetails(formatCorruptions(corruptions.retained(), corruptions.count()))
-                .withNext(NextStep.here("To check the entire file", new ReadDatabase("check", file))));
     }
 
     /** Formats the given corruptions, followed by the number that were omitted. */
@@ -204,7 +226,7 @@ record DatabaseFile(EtcdAgentCtl ctl, Path file) {
                 size.keys(),
                 size.liveBytes(),
                 size.oldRevisionBytes(),
- size.writes()));
+                size.writes()));
     }
 
     private static InspectLine toKeyLine(MvccStore.Key key, boolean keysOnly) {

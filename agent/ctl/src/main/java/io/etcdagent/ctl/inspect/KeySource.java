@@ -1,20 +1,20 @@
 package io.etcdagent.ctl.inspect;
 
-import io.etcdagent.protocol.InspectLine.KeyView;
-import java.util.Objects;
-import java.util.ArrayDeque;
-import java.util.Queue;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.InspectHeader;
 import io.etcdagent.protocol.InspectLine.InspectTrailer;
+import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.KeyResponse;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataStream;
+import java.util.ArrayDeque;
 import java.util.Iterator;
+import java.util.Objects;
 import java.util.Optional;
+import java.util.Queue;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
 

@@ -1,25 +1,25 @@
 package io.etcdagent.ctl.inspect;
 
-import io.etcdagent.protocol.Durations;
-import java.time.Duration;
-import java.util.Comparator;
-import io.etcdagent.datadir.PrefixSizes;
-import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.NoticeLayout;
 import io.etcdagent.ctl.terminal.ProgressLine;
+import io.etcdagent.datadir.PrefixSizes;
+import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
+import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.text.Color;
 import io.etcdagent.protocol.text.Paragraph;
+import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Comparator;
 import java.util.List;
 import java.util.Objects;
 import org.jspecify.annotations.Nullable;
@@ -147,7 +147,7 @@ final class PrefixPrinter {
                 other.keys() + smallest.keys(),
                 other.bytes() + smallest.bytes(),
                 old == null ? null : old + Objects.requireNonNullElse(smallest.oldRevisionBytes(), 0L),
- other.writes() == null ? null : writesOf(other) + writesOf(smallest)));
+                other.writes() == null ? null : writesOf(other) + writesOf(smallest)));
     }
 
     private void collect(InspectLine line, ProgressLine progress) {
@@ -189,7 +189,11 @@ final class PrefixPrinter {
         lines.add(Color.BOLD.apply(ROW_FORMAT.formatted("LIVE", "OLD REVISIONS", "KEYS", "WRITES", "PREFIX")));
         for (PrefixSizeView row : prefixes) {
             lines.add(ROW_FORMAT.formatted(
-                    formatSize(row.bytes()), formatSize(row.oldRevisionBytes()), row.keys(), formatCount(row.writes()), formatPrefix(row)));
+                    formatSize(row.bytes()),
+                    formatSize(row.oldRevisionBytes()),
+                    row.keys(),
+                    formatCount(row.writes()),
+                    formatPrefix(row)));
         }
         return lines;
     }

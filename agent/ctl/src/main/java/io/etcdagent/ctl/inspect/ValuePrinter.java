@@ -1,11 +1,11 @@
 package io.etcdagent.ctl.inspect;
 
-import io.etcdagent.ctl.kubernetes.KubernetesValue;
 import io.etcdagent.ctl.core.CommandException;
 import io.etcdagent.ctl.core.EtcdAgentCtl;
 import io.etcdagent.ctl.core.ExitCode;
 import io.etcdagent.ctl.core.Failure;
 import io.etcdagent.ctl.core.NoticeLayout;
+import io.etcdagent.ctl.kubernetes.KubernetesValue;
 import io.etcdagent.ctl.terminal.KeyFormat;
 import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.InspectLine;
@@ -97,10 +97,7 @@ final class ValuePrinter {
         if (absence.isPrefix()) {
             notice = notice.withNext(NextStep.forCaller(
                     "To see them",
-                    ctl.commandLine()
-                            .removeOption("--raw")
-                            .addFlag("--prefix")
-                            .toString()));
+                    ctl.commandLine().removeOption("--raw").addFlag("--prefix").toString()));
         }
         return notice;
     }

@@ -1,5 +1,6 @@
 /**
- * The commands that read keys and leases, through the agent or from etcd's files. None of them writes.
+ * The commands that read keys and leases, through the agent or from etcd's files, and {@code undelete}, which is the
+ * only one that writes.
  */
 @NullMarked
 package io.etcdagent.ctl.inspect;

@@ -21,7 +21,8 @@ import org.jspecify.annotations.Nullable;
  * @param remarks what the value is, and what is missing from the YAML
  * @param yaml null if the value cannot be decoded
  */
-public record KubernetesValue(List<String> remarks, @Nullable String yaml, boolean isEncrypted) {
+public record KubernetesValue(
+        List<String> remarks, @Nullable String yaml, boolean isEncrypted) {
 
     /** The API server accepts requests of up to 3 MiB. */
     private static final int MAX_BYTES = 4 << 20;
@@ -30,7 +31,8 @@ public record KubernetesValue(List<String> remarks, @Nullable String yaml, boole
     private static final ByteString PROTOBUF_MAGIC = ByteString.copyFromUtf8("k8s\0");
 
     private static final ByteString ENCRYPTED_MAGIC = ByteString.copyFromUtf8("k8s:enc:");
-    private static final Pattern ENCRYPTED = Pattern.compile("k8s:enc:(\\w{1,32}):(v\\d{1,3}):([^:\\p{Cntrl}]{1,253}):");
+    private static final Pattern ENCRYPTED =
+            Pattern.compile("k8s:enc:(\\w{1,32}):(v\\d{1,3}):([^:\\p{Cntrl}]{1,253}):");
     private static final int MAX_ENCRYPTED_HEADER_BYTES = 512;
 
     private static final ByteString JSON_START = ByteString.copyFromUtf8("{\"");

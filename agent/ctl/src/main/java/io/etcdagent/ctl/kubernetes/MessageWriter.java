@@ -5,9 +5,7 @@ import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
 import com.google.protobuf.UnknownFieldSet;
-import io.etcdagent.ctl.terminal.KeyFormat;
 import java.io.IOException;
-import java.time.Duration;
 import java.time.Instant;
 import java.time.ZoneOffset;
 import java.time.format.DateTimeFormatter;
@@ -16,7 +14,6 @@ import java.util.Base64;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
 import java.util.Set;
 
 /**
@@ -63,8 +60,7 @@ record MessageWriter(YamlDocument yaml) {
     }
 
     private void writeField(FieldDescriptor field, Object value) throws LimitException {
-        if (field.isMapField()
-                && ((List<?>) value).stream().noneMatch(entry -> hasUnknownFields((Message) entry))) {
+        if (field.isMapField() && ((List<?>) value).stream().noneMatch(entry -> hasUnknownFields((Message) entry))) {
             yaml.beginMapping();
             for (Object entry : (List<?>) value) {
                 writeValue(get((Message) entry, 1));

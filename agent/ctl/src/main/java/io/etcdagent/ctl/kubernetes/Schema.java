@@ -74,7 +74,8 @@ final class Schema {
             FileDescriptorProto file = Objects.requireNonNull(FILES.get(name));
             try {
                 linked = FileDescriptor.buildFrom(
-                        file, file.getDependencyList().stream().map(Schema::link).toArray(FileDescriptor[]::new));
+                        file,
+                        file.getDependencyList().stream().map(Schema::link).toArray(FileDescriptor[]::new));
             } catch (DescriptorValidationException e) {
                 throw new IllegalStateException("The descriptor of " + name + " is invalid", e);
             }

@@ -44,8 +44,8 @@ final class YamlDocument {
 
     private static final ImplicitTuple WITHOUT_TAG = new ImplicitTuple(true, true);
 
-    private final List<Event> events = new ArrayList<>(
-            List.of(new StreamStartEvent(), new DocumentStartEvent(false, Optional.empty(), Map.of())));
+    private final List<Event> events =
+            new ArrayList<>(List.of(new StreamStartEvent(), new DocumentStartEvent(false, Optional.empty(), Map.of())));
     private int nodes;
     private int depth;
 

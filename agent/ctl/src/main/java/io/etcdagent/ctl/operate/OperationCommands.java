@@ -23,6 +23,7 @@ import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RequestKind;
 import io.etcdagent.protocol.RolloutKind;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentProblemException;
@@ -453,6 +454,10 @@ public final class OperationCommands {
                                     .withNext(NextStep.here("To abort it", Call.of(Call.Kind.ABORT_ROLLOUT)))
                             : Notice.of("The rollout " + id + " has already ended.");
                     throw new CommandException(ExitCode.REFUSED, ctl.steps().apply(notice), e);
+                }
+                if (request.kind() == RequestKind.UNDELETE) {
+                    throw new CommandException(
+                            ExitCode.REFUSED, Notice.of(id + " is an undelete, which ends with its own command."), e);
                 }
                 return ctl.agent()
                         .cancelOperation(Objects.requireNonNull(

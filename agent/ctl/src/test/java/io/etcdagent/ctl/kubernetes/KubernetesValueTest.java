@@ -40,7 +40,10 @@ class KubernetesValueTest {
     }
 
     private static ByteString encode(int number, Field.Builder field) {
-        return UnknownFieldSet.newBuilder().addField(number, field.build()).build().toByteString();
+        return UnknownFieldSet.newBuilder()
+                .addField(number, field.build())
+                .build()
+                .toByteString();
     }
 
     private static byte[] object(String apiVersion, String kind, ByteString... fields) {
@@ -151,7 +154,8 @@ class KubernetesValueTest {
 
     @Test
     void of_customResource_keepsTypesAndDigits() {
-        String spec = "{\"id\":9007199254740993,\"mode\":\"0755\",\"on\":true,\"none\":null,\"script\":\"a\\n\\u003cb\\n\"}";
+        String spec =
+                "{\"id\":9007199254740993,\"mode\":\"0755\",\"on\":true,\"none\":null,\"script\":\"a\\n\\u003cb\\n\"}";
 
         assertEquals("""
                 apiVersion: a.example/v1

@@ -25,6 +25,9 @@ import io.etcdagent.daemon.restore.RestorePreviews;
 import io.etcdagent.daemon.restore.RestoreServices;
 import io.etcdagent.daemon.restore.RollbackAcceptance;
 import io.etcdagent.daemon.restore.Uploads;
+import io.etcdagent.daemon.space.StorageLimits;
+import io.etcdagent.daemon.undelete.UndeleteHistory;
+import io.etcdagent.daemon.undelete.Undeletes;
 import io.etcdagent.protocol.AcceptedRollback;
 import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.BackupRequest;
@@ -46,7 +49,11 @@ import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
+import io.etcdagent.protocol.UndeleteRequest;
+import io.etcdagent.protocol.UndeleteResult;
 import io.etcdagent.protocol.UnlockRequest;
+import java.io.DataInputStream;
+import java.io.IOException;
 import java.io.InputStream;
 import java.util.List;
 import java.util.Optional;
@@ -72,6 +79,7 @@ public record AgentApi(
         BackupStarter backupStarter,
         Uploader uploader,
         RestorePreviewer previewer,
+        Undeleter undeleter,
         Supplier<String> metrics) {
 
     /**
@@ -86,13 +94,15 @@ public record AgentApi(
             HealthMonitors monitors,
             HealthReports reports,
             RestoreServices restore,
-            ReadBudget reads,
+            StorageLimits storage,
             EventCounters counters,
             RestartCheck restartCheck) {
         ClusterAccess access = cluster.access();
         Backups backups = reports.localChecks().backups();
         Coordination coordination = services.coordination();
-        HealthApi health = new HealthApi(reports, monitors.registry(), services, host.time());
+        ReadBudget reads = storage.reads();
+        UndeleteHistory undeletes = new UndeleteHistory(host.stateDirectory(), host.time());
+        HealthApi health = new HealthApi(reports, monitors.registry(), services, undeletes, host.time());
         DisruptionUnlocker unlocker = new DisruptionUnlocker(
                 services.localEtcd(),
                 services.observer(),
@@ -126,6 +136,7 @@ public record AgentApi(
                 backups::submit,
                 uploader,
                 new RestorePreviews(host, access, restore, reads)::preview,
+                new Undeletes(host, access, storage.quota(), reads, undeletes)::run,
                 metrics::render);
     }
 
@@ -159,6 +170,12 @@ public record AgentApi(
     @FunctionalInterface
     public interface RestorePreviewer {
         RestorePreview preview(OperationRequest request, Runnable heartbeat);
+    }
+
+    /** Creates absent keys while they arrive. See {@link Undeletes#run}. */
+    @FunctionalInterface
+    public interface Undeleter {
+        UndeleteResult run(UndeleteRequest request, DataInputStream keys, String requestedBy) throws IOException;
     }
 
     /** Reports the health of this node and the cluster. Does not require a quorum. */

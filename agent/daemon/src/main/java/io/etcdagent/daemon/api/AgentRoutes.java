@@ -28,6 +28,7 @@ import io.etcdagent.protocol.GuardRequest;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.NodeHealth;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationView;
@@ -38,8 +39,10 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Routes;
 import io.etcdagent.protocol.json.Messages;
+import java.io.DataInputStream;
 import java.io.IOException;
 import java.io.InputStream;
+import java.io.OutputStream;
 import java.io.UncheckedIOException;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
@@ -82,7 +85,9 @@ public final class AgentRoutes {
                 text("/readyz", TEXT, request -> readiness()),
                 metrics(agent.metrics()),
                 slow(get(Routes.MEMBERS, request -> agent.health().members())),
-                slow(get(Routes.HISTORY, request -> agent.health().history())),
+                slow(get(
+                        Routes.HISTORY,
+                        request -> LogAccess.filter(agent.health().history(), request.caller()))),
                 slow(get(
                         Routes.DIAGNOSIS,
                         request -> LogAccess.filter(agent.health().diagnosis(), request.caller()))),
@@ -122,6 +127,7 @@ public final class AgentRoutes {
                 get(Routes.BACKUPS, request -> agent.backups().get()),
                 slow(route(Method.POST, Routes.BACKUPS, Role.OPERATE, Routes.JSON, this::startBackup)),
                 route(Method.PUT, Routes.UPLOADS + "/{id}", Role.OPERATE, Routes.JSON_LINES, this::upload),
+                route(Method.PUT, Routes.UNDELETE, Role.OPERATE, Routes.JSON, this::undelete),
                 route(Method.GET, Routes.RESTORE_PREVIEW, Role.INSPECT, Routes.JSON, this::previewRestore),
                 text("/openapi.yaml", YAML, request -> openApi()),
                 data(Routes.KEYS, Routes.JSON_LINES, AgentRoutes::keys),
@@ -341,6 +347,25 @@ public final class AgentRoutes {
         });
     }
 
+    private Response undelete(Request request) throws ApiException {
+        DataInputStream body = new DataInputStream(request.upload());
+        return new Response.Body(Routes.JSON, output -> {
+            byte[] json;
+            try {
+                json = Messages.toBytes(agent.undeleter()
+                        .run(
+                                RequestParser.parseUndelete(body),
+                                body,
+                                request.caller().requester()));
+                // A client reads the response only after it has sent everything.
+                body.transferTo(OutputStream.nullOutputStream());
+            } catch (IOException e) {
+                throw ProblemType.BAD_REQUEST.toException(Notice.of("Cannot read the request body."), e);
+            }
+            output.write(json, 0, json.length);
+        });
+    }
+
     private AcceptedRollback acceptRollback(Request request) throws ApiException, RequestRefusedException {
         AcceptRollbackRequest body = RequestParser.parseAcceptRollback(request);
         try {
@@ -388,11 +413,21 @@ public final class AgentRoutes {
     }
 
     private static Query keyHistory(Request request) throws ApiException {
-        return new HistoryQuery(request.pathVariableBytes("key"), /* isPrefix= */ false, /* newestFirst= */ false, revision(request), isSerializable(request));
+        return new HistoryQuery(
+                request.pathVariableBytes("key"),
+                /* isPrefix= */ false,
+                /* newestFirst= */ false,
+                revision(request),
+                isSerializable(request));
     }
 
     private static Query changes(Request request) throws ApiException {
-        return new HistoryQuery(request.bytesParameter("prefix"), /* isPrefix= */ true, request.booleanParameter("newestFirst"), revision(request), isSerializable(request));
+        return new HistoryQuery(
+                request.bytesParameter("prefix"),
+                /* isPrefix= */ true,
+                request.booleanParameter("newestFirst"),
+                revision(request),
+                isSerializable(request));
     }
 
     private static Query prefixes(Request request) throws ApiException {

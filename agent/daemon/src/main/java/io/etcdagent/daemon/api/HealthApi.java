@@ -22,6 +22,7 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.operation.preflight.PreflightMonitor;
 import io.etcdagent.daemon.space.SpacePlanner;
+import io.etcdagent.daemon.undelete.UndeleteHistory;
 import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.DiagnosisReport;
@@ -80,9 +81,16 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     private final Operations operations;
     private final AgentRegistry registry;
     private final OperationServices services;
+    private final UndeleteHistory undeletes;
     private final Time time;
 
-    HealthApi(HealthReports reports, AgentRegistry registry, OperationServices services, Time time) {
+    HealthApi(
+            HealthReports reports,
+            AgentRegistry registry,
+            OperationServices services,
+            UndeleteHistory undeletes,
+            Time time) {
+        this.undeletes = undeletes;
         this.monitor = reports.cluster().health();
         this.reports = reports;
         this.preflight = reports.localChecks().preflight();
@@ -201,7 +209,10 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
 
     @Override
     public Optional<Duration> timeSince(long revision) {
-        return reports.localChecks().node().latest().flatMap(node -> node.history().timeSince(revision, time.nanos()));
+        return reports.localChecks()
+                .node()
+                .latest()
+                .flatMap(node -> node.history().timeSince(revision, time.nanos()));
     }
 
     @Override
@@ -219,8 +230,10 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
         return new HistoryView(
                 services.localEtcd().host(),
                 time.timestamp(),
-                HistoryEntry.merge(Stream.concat(operations.requests().stream(), reports.rollouts().requests().stream())
-                        .toList()),
+                HistoryEntry.merge(
+                        Stream.of(operations.requests(), reports.rollouts().requests(), undeletes.entries())
+                                .flatMap(List::stream)
+                                .toList()),
                 reports.incidents().list());
     }
 

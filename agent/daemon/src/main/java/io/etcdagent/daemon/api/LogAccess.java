@@ -5,13 +5,17 @@ import io.etcdagent.daemon.api.http.Response.Subscriber;
 import io.etcdagent.daemon.api.http.Role;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HistoryEntry;
+import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.Reason;
+import io.etcdagent.protocol.RequestKind;
 import java.util.List;
 
 /**
  * Withholds etcd's log from callers without the {@code inspect} role. It can contain keys and
  * secrets. They appear only in diagnoses, health reports and operation events, in the fields that this class redacts.
+ * The history can name keys too.
  */
 final class LogAccess {
 
@@ -31,6 +35,17 @@ final class LogAccess {
             return report;
         }
         return report.withReasons(withhold(report.reasons()));
+    }
+
+    /** The prefix of an undelete can be the whole name of a key. */
+    static HistoryView filter(HistoryView history, Caller caller) {
+        if (caller.role().includes(Role.INSPECT)) {
+            return history;
+        }
+        List<HistoryEntry> requests = history.requests().stream()
+                .map(entry -> entry.kind() == RequestKind.UNDELETE ? entry.withSubject(null) : entry)
+                .toList();
+        return new HistoryView(history.host(), history.time(), requests, history.incidents());
     }
 
     static Subscriber<? super OperationEvent> filter(Subscriber<? super OperationEvent> subscriber, Caller caller) {

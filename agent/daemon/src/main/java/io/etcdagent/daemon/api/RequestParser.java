@@ -18,16 +18,22 @@ import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.Routes;
+import io.etcdagent.protocol.UndeleteRequest;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.json.MalformedMessageException;
 import io.etcdagent.protocol.json.Messages;
+import io.etcdagent.protocol.transfer.Frames;
+import java.io.DataInputStream;
+import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.Base64;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -46,6 +52,8 @@ final class RequestParser {
     private static final String VERSION_HINT = " The client may be of another version than this agent.";
 
     private static final int MAX_NAMES = 64;
+    private static final int MAX_UNDELETE_HEADER_BYTES = 16 << 10;
+    private static final long MAX_UNDELETE_COUNT = 1L << 40;
     private static final double MAX_SETTLE_SECONDS = (double) FieldRules.MAX_SETTLE_TIME.toSeconds();
 
     private RequestParser() {}
@@ -170,6 +178,27 @@ final class RequestParser {
                 "\"backup\" must be the name of a backup, unless a file was uploaded under the \"requestId\".");
     }
 
+    /** Reads the first frame of the body. */
+    static UndeleteRequest parseUndelete(DataInputStream body) throws ApiException, IOException {
+        UndeleteRequest undelete = read(Frames.read(body, MAX_UNDELETE_HEADER_BYTES), UndeleteRequest.class);
+        require(
+                Stream.of(undelete.keys(), undelete.bytes())
+                        .allMatch(count -> count >= 0 && count <= MAX_UNDELETE_COUNT),
+                "\"keys\" and \"bytes\" must be between 0 and " + MAX_UNDELETE_COUNT + ".");
+        require(isBase64(undelete.prefix()), "\"prefix\" must be base64.");
+        return undelete;
+    }
+
+    private static boolean isBase64(String text) {
+        try {
+            return Base64.getEncoder()
+                    .encodeToString(Base64.getDecoder().decode(text))
+                    .equals(text);
+        } catch (IllegalArgumentException e) {
+            return false;
+        }
+    }
+
     static UnlockRequest parseUnlock(Request request) throws ApiException {
         UnlockRequest unlock = read(request, UnlockRequest.class);
         checkReason(unlock.reason());
@@ -201,8 +230,12 @@ final class RequestParser {
     }
 
     static <T extends Record> T read(Request request, Class<T> type) throws ApiException {
+        return read(request.body().getBytes(StandardCharsets.UTF_8), type);
+    }
+
+    private static <T extends Record> T read(byte[] json, Class<T> type) throws ApiException {
         try {
-            return Messages.readStrict(request.body().getBytes(StandardCharsets.UTF_8), type);
+            return Messages.readStrict(json, type);
         } catch (MalformedMessageException e) {
             throw ProblemType.BAD_REQUEST.toException(
                     "Cannot parse the request body: " + e.getMessage() + "." + VERSION_HINT + " Nothing was changed.");

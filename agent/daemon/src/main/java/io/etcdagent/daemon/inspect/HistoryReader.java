@@ -112,7 +112,8 @@ final class HistoryReader {
     /** If etcd has restarted while the client kept this read waiting, an intact file can look damaged. */
     private EtcdException confirmDamage() throws EtcdException {
         try {
-            Optional<String> damage = HeldSnapshot.findDamage(member, local.file().get(), fileTimeout, nanoClock);
+            Optional<String> damage =
+                    HeldSnapshot.findDamage(member, local.file().get(), fileTimeout, nanoClock);
             return damage.map(local.damage()::add)
                     .orElseGet(() -> new EtcdException(
                             EtcdException.Kind.REFUSED, "the database file has changed during the read"));

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.inspect;
 
-import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.etcd.client.EtcdException;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
@@ -17,6 +16,7 @@ import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.InspectLine.DatabaseUsage;
 import io.etcdagent.protocol.InspectLine.PrefixSizeView;
 import io.etcdagent.protocol.InspectLine.ReadProgress;
+import io.etcdagent.protocol.InspectLine.WritesView;
 import io.etcdagent.protocol.NextStep;
 import java.io.IOException;
 import java.time.Duration;
@@ -111,7 +111,8 @@ final class UsageReader {
                         quotaBytes(),
                         usage.liveBytes(),
                         usage.oldRevisionBytes(),
-                        new WritesView(usage.writes(), usage.compactedRevision(), secondsSince(usage.compactedRevision())),
+                        new WritesView(
+                                usage.writes(), usage.compactedRevision(), secondsSince(usage.compactedRevision())),
                         null,
                         planSteps(usage.liveBytes(), usage.oldRevisionBytes(), usage.slackBytes())),
                 usage.prefixes());
@@ -121,7 +122,10 @@ final class UsageReader {
     private @Nullable Long secondsSince(long compactedRevision) {
         return query.revision() != 0
                 ? null
-                : local.advisor().timeSince(compactedRevision).map(Duration::toSeconds).orElse(null);
+                : local.advisor()
+                        .timeSince(compactedRevision)
+                        .map(Duration::toSeconds)
+                        .orElse(null);
     }
 
     private static String describe(Exception failure) {
@@ -191,7 +195,7 @@ final class UsageReader {
                     size.keys(),
                     size.liveBytes(),
                     usage.oldRevisionBytes() == null ? null : size.oldRevisionBytes(),
- usage.writes() == null ? null : size.writes())));
+                    usage.writes() == null ? null : size.writes())));
         }
         lines.writeTrailer(prefixes.size());
     }

@@ -16,6 +16,7 @@ import io.etcdagent.protocol.AlarmsView;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.GuardResponse;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.LockView;
 import io.etcdagent.protocol.MembersView;
@@ -24,12 +25,15 @@ import io.etcdagent.protocol.OperationEvent;
 import io.etcdagent.protocol.OperationRequest;
 import io.etcdagent.protocol.OperationState;
 import io.etcdagent.protocol.OperationView;
+import io.etcdagent.protocol.RequestKind;
+import io.etcdagent.protocol.RequestOutcome;
 import io.etcdagent.protocol.RolloutChangeRequest;
 import io.etcdagent.protocol.RolloutReport;
 import io.etcdagent.protocol.RolloutRequest;
 import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.Routes;
+import io.etcdagent.protocol.UndeleteResult;
 import io.etcdagent.protocol.UnlockRequest;
 import io.etcdagent.protocol.Verdict;
 import java.util.List;
@@ -120,6 +124,8 @@ public final class FakeAgentApi
                 request -> Samples.BACKUPS,
                 (requestId, bytes, content) -> uploader.receive(requestId, bytes, content),
                 (request, heartbeat) -> Samples.RESTORE_PREVIEW,
+                (request, keys, requestedBy) ->
+                        new UndeleteResult(RequestOutcome.FAILED, 2, 1, "A cause.", false, "/etcd-agent/"),
                 () -> Samples.METRICS);
         return new AgentRoutes(api).routes();
     }
@@ -132,7 +138,18 @@ public final class FakeAgentApi
 
     @Override
     public HistoryView history() {
-        return new HistoryView("host1", "2026-11-23T03:00:00Z", List.of(), List.of());
+        HistoryEntry undelete = new HistoryEntry(
+                "u1",
+                RequestKind.UNDELETE,
+                "/users/ann",
+                RequestOutcome.ONGOING,
+                "",
+                "op",
+                Samples.TIME,
+                null,
+                1,
+                List.of());
+        return new HistoryView("host1", "2026-11-23T03:00:00Z", List.of(undelete), List.of());
     }
 
     @Override

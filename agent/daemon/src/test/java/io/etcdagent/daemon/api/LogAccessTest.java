@@ -44,6 +44,15 @@ final class LogAccessTest {
     }
 
     @ParameterizedTest
+    @EnumSource(names = {"OBSERVE", "INSPECT"})
+    void history_prefixOfUndelete_isOnlyForThoseWhoMayReadKeys(Role role) {
+        String body = ((Response.Document) get(Routes.HISTORY, role)).body();
+
+        assertTrue(body.contains("\"kind\":\"undelete\""), body);
+        assertEquals(role == Role.INSPECT, body.contains("/users/ann"), body);
+    }
+
+    @ParameterizedTest
     @EnumSource(names = {"INSPECT", "OPERATE"})
     void logsAndOutput_higherRoles_areComplete(Role role) throws ApiException {
         api.pastEvents = List.of(PROGRESS, outputEvent("upgrade: token=secret"));

@@ -1,6 +1,5 @@
 package io.etcdagent.daemon.inspect;
 
-import java.time.Duration;
 import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
 import io.etcdagent.daemon.inspect.DataReader.LocalDatabase;
@@ -8,6 +7,7 @@ import io.etcdagent.datadir.MemberFiles;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.testkit.EtcdProcess;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;

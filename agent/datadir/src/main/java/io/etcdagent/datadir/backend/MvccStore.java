@@ -1,6 +1,5 @@
 package io.etcdagent.datadir.backend;
 
-import java.util.function.Predicate;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.UnsafeByteOperations;
@@ -32,6 +31,7 @@ import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
+import java.util.function.Predicate;
 import java.util.zip.CRC32C;
 import org.jspecify.annotations.Nullable;
 
@@ -355,9 +355,7 @@ public final class MvccStore {
         AtomicLong slackBytes = new AtomicLong();
         Compaction compaction = readCompaction();
         UsageCounter counter = new UsageCounter(
-                visitor -> slackBytes.set(forEachEntryBackward(revision, visitor)),
-                compaction,
-                progress);
+                visitor -> slackBytes.set(forEachEntryBackward(revision, visitor)), compaction, progress);
         PrefixSizes sizes = new PrefixSizes(prefix, depth);
         UsageCounter.Totals totals = counter.count(sizes);
         if (!sizes.isExact()) {
@@ -485,12 +483,16 @@ public final class MvccStore {
             throws IOException, CorruptionException {
         long revision = resolveRevision(requestedRevision);
         List<Change> history = new ArrayList<>();
-        forEachChange(revision, /* newestFirst= */ false, (key, valueBytes) -> keys.test(key), change -> {
-            if (!allChanges) {
-                history.clear();
-            }
-            history.add(change);
-        });
+        forEachChange(
+                revision,
+                /* newestFirst= */ false,
+                (key, valueBytes) -> keys.test(key),
+                change -> {
+                    if (!allChanges) {
+                        history.clear();
+                    }
+                    history.add(change);
+                });
         return new Changes(revision, history);
     }
 

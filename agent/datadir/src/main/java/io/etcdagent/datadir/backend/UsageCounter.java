@@ -31,7 +31,11 @@ final class UsageCounter {
         this(entries, compaction, progress, CurrentEntries.MAX_SLOTS);
     }
 
-    UsageCounter(CurrentEntries.Entries<Entry> entries, MvccStore.Compaction compaction, LongConsumer progress, int maxSlots) {
+    UsageCounter(
+            CurrentEntries.Entries<Entry> entries,
+            MvccStore.Compaction compaction,
+            LongConsumer progress,
+            int maxSlots) {
         this.compactedRevision = compaction.revision();
         this.entries = new CurrentEntries<>(
                 visitor -> entries.forEach(entry -> {

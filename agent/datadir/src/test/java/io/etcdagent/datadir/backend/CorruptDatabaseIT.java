@@ -1,9 +1,9 @@
 package io.etcdagent.datadir.backend;
 
-import com.google.protobuf.ByteString;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import com.google.protobuf.ByteString;
 import io.etcdagent.datadir.CorruptionException;
 import io.etcdagent.datadir.testing.EtcdFixture;
 import java.io.IOException;

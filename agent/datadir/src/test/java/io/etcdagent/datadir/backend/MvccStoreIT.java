@@ -176,7 +176,9 @@ class MvccStoreIT {
             expected.add(0, etcd.key(mostModified.getKey(), expected.get(0).getModRevision() - 1));
         }
         byte[] name = mostModified.getKey().toByteArray();
-        List<Change> history = read(etcd.databaseFile(), store -> store.history(OptionalLong.empty(), ByteString.copyFrom(name)::equals, true))
+        List<Change> history = read(
+                        etcd.databaseFile(),
+                        store -> store.history(OptionalLong.empty(), ByteString.copyFrom(name)::equals, true))
                 .changes();
         assertEquals(
                 expected,

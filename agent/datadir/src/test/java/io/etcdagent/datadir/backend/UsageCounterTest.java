@@ -47,7 +47,9 @@ class UsageCounterTest {
         };
         PrefixSizes sizes = new PrefixSizes(new byte[0], OptionalInt.of(0));
 
-        Totals totals = new UsageCounter(entries, new MvccStore.Compaction(compactedRevision, compactedRevision), bytes -> {}, MAX_SLOTS).count(sizes);
+        Totals totals = new UsageCounter(
+                        entries, new MvccStore.Compaction(compactedRevision, compactedRevision), bytes -> {}, MAX_SLOTS)
+                .count(sizes);
 
         long live = current.values().stream()
                 .mapToLong(entry -> entry.key().length + entry.valueBytes())

@@ -347,6 +347,19 @@ public final class SimulatedConnection implements EtcdConnection {
         return call(transaction, Scope.USER_ON_VOTERS, timeout, server -> server.commit(transaction));
     }
 
+    /** Unlike etcd, this commits each key by itself, which only adds moments at which a fault can strike. */
+    @Override
+    public int createAbsent(List<NewKey> keys, Duration timeout) throws EtcdException {
+        int created = 0;
+        for (NewKey key : keys) {
+            String name = key.name().toStringUtf8();
+            Transaction create =
+                    Transaction.begin().ifAbsent(name).put(name, key.value().toStringUtf8());
+            created += commit(create, timeout).succeeded() ? 1 : 0;
+        }
+        return created;
+    }
+
     @Override
     public Watch watch(String prefix, WatchListener listener) {
         SimulatedWatch watch = new SimulatedWatch(endpoint, host, prefix, listener, etcd, scheduler);

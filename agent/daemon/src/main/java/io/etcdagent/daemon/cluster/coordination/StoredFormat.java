@@ -26,6 +26,7 @@ public enum StoredFormat {
     CHECKPOINT(1),
     OPERATION_HISTORY(1),
     ROLLOUT_HISTORY(1),
+    UNDELETE_HISTORY(1),
     INCIDENTS(1),
     MEMBERS(1),
     HIGH_WATER_FILE(1),

@@ -148,6 +148,13 @@ public interface EtcdConnection {
 
     Transaction.Outcome commit(Transaction transaction, Duration timeout) throws EtcdException;
 
+    /**
+     * Creates each of the keys that does not exist, without a lease, in one transaction. Requires etcd 3.3 or later.
+     *
+     * @return how many were created
+     */
+    int createAbsent(List<NewKey> keys, Duration timeout) throws EtcdException;
+
     /** Grants a lease. The TTL is rounded up to whole seconds, and etcd may increase it. */
     LeaseId grantLease(Duration timeToLive, Duration timeout) throws EtcdException;
 
@@ -210,6 +217,13 @@ public interface EtcdConnection {
      */
     @SuppressWarnings("ArrayRecordComponent") // never compared, and the arrays are not shared
     record PageRequest(byte[] from, byte[] end, int limit, long revision, boolean serializable, boolean keysOnly) {}
+
+    record NewKey(ByteString name, ByteString value) {
+
+        public long bytes() {
+            return (long) name.size() + value.size();
+        }
+    }
 
     /**
      * The state of a lease on the leader.

@@ -9,6 +9,7 @@ import io.etcd.jetcd.api.AlarmRequest;
 import io.etcd.jetcd.api.AlarmRequest.AlarmAction;
 import io.etcd.jetcd.api.ClusterGrpc;
 import io.etcd.jetcd.api.CompactionRequest;
+import io.etcd.jetcd.api.Compare;
 import io.etcd.jetcd.api.DefragmentRequest;
 import io.etcd.jetcd.api.HashKVRequest;
 import io.etcd.jetcd.api.KVGrpc;
@@ -30,6 +31,7 @@ import io.etcd.jetcd.api.MemberRemoveResponse;
 import io.etcd.jetcd.api.MoveLeaderRequest;
 import io.etcd.jetcd.api.RangeRequest;
 import io.etcd.jetcd.api.StatusRequest;
+import io.etcd.jetcd.api.TxnRequest;
 import io.etcd.jetcd.api.TxnResponse;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
 import io.etcdagent.daemon.etcd.client.EtcdException;
@@ -77,6 +79,8 @@ final class GrpcEtcdConnection implements EtcdConnection {
      * Limits the size of the member list, which contains client-supplied URLs and is read from all members in parallel.
      */
     private static final int MAX_MEMBER_LIST_BYTES = 128 << 10;
+
+    private static final int MAX_CREATE_RESPONSE_BYTES = 128 << 10;
 
     /** The key that {@code etcdctl endpoint health} reads. It does not have to exist. */
     private static final String HEALTH_KEY = "health";
@@ -314,6 +318,31 @@ final class GrpcEtcdConnection implements EtcdConnection {
         TxnResponse response = rpc.call(KVGrpc.getTxnMethod(), transaction.toRequest(), "transaction", timeout);
         return new Transaction.Outcome(
                 response.getSucceeded(), response.getHeader().getRevision());
+    }
+
+    @Override
+    public int createAbsent(List<NewKey> keys, Duration timeout) throws EtcdException {
+        TxnRequest.Builder all = TxnRequest.newBuilder();
+        // Each key has a transaction of its own within it, so that one that exists does not hold up the others.
+        for (NewKey key : keys) {
+            TxnRequest.Builder one = all.addSuccessBuilder().getRequestTxnBuilder();
+            one.addCompareBuilder()
+                    .setKey(key.name())
+                    .setTarget(Compare.CompareTarget.CREATE)
+                    .setResult(Compare.CompareResult.EQUAL)
+                    .setCreateRevision(0);
+            one.addSuccessBuilder().getRequestPutBuilder().setKey(key.name()).setValue(key.value());
+        }
+        TxnResponse response = rpc.call(
+                KVGrpc.getTxnMethod(),
+                all.build(),
+                "transaction",
+                RequiredPermission.ROOT,
+                timeout,
+                MAX_CREATE_RESPONSE_BYTES);
+        return (int) response.getResponsesList().stream()
+                .filter(one -> one.getResponseTxn().getSucceeded())
+                .count();
     }
 
     @Override

@@ -36,7 +36,8 @@ public record DatabaseHistory(List<Sample> samples) {
      * @param usedBytes the size of the database without its free pages
      * @param compactRevision the revision of the latest compaction, or 0 if there has been none
      */
-    public record Sample(long timestampNanos, long fileBytes, long usedBytes, long keys, long revision, long compactRevision) {}
+    public record Sample(
+            long timestampNanos, long fileBytes, long usedBytes, long keys, long revision, long compactRevision) {}
 
     /**
      * The period since the compacted revision last changed, or since the start of the history.

@@ -37,7 +37,9 @@ record PresentPace(DatabaseHistory history) {
     private record Step(Sample from, Sample to) {
 
         double perSecond(ToLongFunction<Sample> measure) {
-            return (measure.applyAsLong(to) - measure.applyAsLong(from)) * 1e9 / between(from, to).toNanos();
+            return (measure.applyAsLong(to) - measure.applyAsLong(from))
+                    * 1e9
+                    / between(from, to).toNanos();
         }
 
         /** Returns the share of the writes that have added a key. */
@@ -66,7 +68,10 @@ record PresentPace(DatabaseHistory history) {
                 .orElseThrow();
         return Stream.of(
                         timeFor(bytes - latest.usedBytes(), usedPace * newKeys, HORIZON),
-                        timeFor(bytes - latest.fileBytes(), filePace, timeUntilCompaction().orElse(HORIZON)))
+                        timeFor(
+                                bytes - latest.fileBytes(),
+                                filePace,
+                                timeUntilCompaction().orElse(HORIZON)))
                 .flatMap(Optional::stream)
                 .filter(time -> time.compareTo(HORIZON) < 0)
                 .min(Comparator.naturalOrder());

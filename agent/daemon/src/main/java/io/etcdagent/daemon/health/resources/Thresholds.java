@@ -217,7 +217,10 @@ public record Thresholds(
 
     private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
         long quota = node.quota().limit().orElse(0);
-        return new PresentPace(node.history()).timeUntil(quota).or(() -> node.history().timeUntil(quota)).filter(time -> quota > 0 && time.compareTo(MAX_TIME_UNTIL_QUOTA) < 0);
+        return new PresentPace(node.history())
+                .timeUntil(quota)
+                .or(() -> node.history().timeUntil(quota))
+                .filter(time -> quota > 0 && time.compareTo(MAX_TIME_UNTIL_QUOTA) < 0);
     }
 
     private static String describeEstimate(Optional<Duration> timeUntilQuota) {
