@@ -53,8 +53,8 @@ scenario_steady_load_is_no_warning() {
 
 scenario_new_keys_are_a_warning() {
     local start=$SECONDS
-    run_in_background load steady 240 20 1000000
-    assert await 240 screen_matches host2 'quota will be reached in.*etcd-agentctl prefixes' || return 1
+    run_in_background load steady 300 20 1000000
+    assert await 300 screen_matches host2 'quota will be reached in.*etcd-agentctl prefixes' || return 1
     log "after $((SECONDS - start)) s: $output"
     wait_for_background
     assert exits_with 0 ctl host2 prefixes && log "$output" && assert grep -q ' /steady/$' <<<"$output"

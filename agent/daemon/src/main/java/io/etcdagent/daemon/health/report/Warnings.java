@@ -106,7 +106,13 @@ public final class Warnings {
         Reason brief = reason.withSummary(summarize(id).orElseThrow());
         return Optional.of(concern.with(
                 switch (id) {
-                    case DISK_FREE, QUOTA_USAGE, OPEN_FILES -> brief.withMeasurement(Math.round(value) + "%");
+                    case DISK_FREE, OPEN_FILES -> brief.withMeasurement(Math.round(value) + "%");
+                    // Below the threshold, the growth is the cause, which only the message tells.
+                    case QUOTA_USAGE ->
+                        check.state() == CheckState.WARNING
+                                        && value <= Objects.requireNonNullElse(check.threshold(), 0.0)
+                                ? reason
+                                : brief.withMeasurement(Math.round(value) + "%");
                     case START_AT_BOOT, BACKUP_AGE, V2_DATA, COMPACTION -> brief;
                     // The message names the file or the setting.
                     default -> reason;

@@ -23,7 +23,7 @@ public record DatabaseHistory(List<Sample> samples) {
     private static final Duration SAMPLE_INTERVAL = Duration.ofMinutes(10);
 
     /** How long every sample is kept, before only one per interval is. */
-    private static final Duration DETAIL_RETENTION = Duration.ofMinutes(20);
+    private static final Duration DETAIL_RETENTION = Duration.ofMinutes(30);
 
     /** The shortest history that shows a trend: three of etcd's periodic compactions, which run at least hourly. */
     private static final Duration MIN_TREND_SPAN = Duration.ofHours(3);

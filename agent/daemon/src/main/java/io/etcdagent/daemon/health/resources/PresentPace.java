@@ -10,17 +10,18 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.ToLongFunction;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
- * Tells from the last three minutes whether a database is running into its quota.
+ * Tells from the last minutes whether a database is running into its quota.
  *
- * <p>Every busy database grows between two compactions, so growth alone says nothing. New keys always count, because
- * no compaction takes them back. Old revisions count only if they would fill the file before the next compaction.
+ * <p>Every busy database grows between two compactions, so growth alone says nothing. It counts if it comes from new
+ * keys, if it has outlasted several compactions, or if it would fill the file before the next one.
  */
 record PresentPace(DatabaseHistory history) {
 
-    /** Three minutes say nothing about a time beyond this. */
+    /** Some minutes say nothing about a time beyond this. */
     private static final Duration HORIZON = Duration.ofHours(6);
 
     /** The slowest step counts, so a load that is over within two is ignored. */
@@ -34,6 +35,12 @@ record PresentPace(DatabaseHistory history) {
     /** Kubernetes compacts for the first time after two intervals. */
     private static final Duration MIN_COMPACTION_DELAY = Duration.ofMinutes(11);
 
+    /** The old revisions of a new load pile up for almost three intervals, which can overlap with four steps of one. */
+    private static final int INTERVALS_TO_OUTLAST = 5;
+
+    /** etcd does not say how large the new keys are, so they must be nearly all that is written. */
+    private static final double MIN_SHARE_OF_NEW_KEYS = 0.9;
+
     private record Step(Sample from, Sample to) {
 
         double perSecond(ToLongFunction<Sample> measure) {
@@ -41,40 +48,78 @@ record PresentPace(DatabaseHistory history) {
                     * 1e9
                     / between(from, to).toNanos();
         }
+    }
 
-        /** Returns the share of the writes that have added a key. */
-        double shareOfNewKeys() {
-            double writes = perSecond(Sample::revision);
-            return writes <= 0 ? 0 : Math.max(0, Math.min(1, perSecond(Sample::keys) / writes));
+    /** How much is added per second. */
+    private record Load(double bytes, double keys, double writes) {
+
+        static final Load NONE = new Load(0, 0, 0);
+
+        /** Takes medians, because a compaction makes one step negative. */
+        static Load of(List<Step> steps) {
+            return new Load(
+                    sortedPaces(steps, Sample::usedBytes)[STEPS / 2],
+                    sortedPaces(steps, Sample::keys)[0],
+                    sortedPaces(steps, Sample::revision)[STEPS / 2]);
+        }
+
+        /** Returns the bytes of what has come on top of an earlier load, if that is new keys, or else 0. */
+        double bytesOfNewKeysBeyond(Load earlier) {
+            double addedKeys = keys - earlier.keys;
+            boolean isNewKeys =
+                    addedKeys > Math.max(0, keys / 2) && addedKeys >= MIN_SHARE_OF_NEW_KEYS * (writes - earlier.writes);
+            return isNewKeys ? bytes - Math.max(0, earlier.bytes) : 0;
         }
     }
 
     /** Returns when the database will reach a size, or empty if that is not within hours. */
     Optional<Duration> timeUntil(long bytes) {
-        List<Step> steps = findSteps();
-        if (steps.size() < STEPS) {
+        List<Step> steps = findSteps(Duration.ZERO, STEP, STEPS);
+        if (steps.isEmpty()) {
             return Optional.empty();
         }
         Sample latest = history.latest();
-        // The median, because a compaction makes one step negative.
-        double usedPace = steps.stream()
-                .mapToDouble(step -> step.perSecond(Sample::usedBytes))
-                .sorted()
-                .toArray()[STEPS / 2];
-        double newKeys = steps.stream().mapToDouble(Step::shareOfNewKeys).min().orElseThrow();
-        double filePace = steps.stream()
-                .mapToDouble(step -> step.perSecond(Sample::fileBytes))
-                .min()
-                .orElseThrow();
+        long room = bytes - latest.fileBytes();
         return Stream.of(
-                        timeFor(bytes - latest.usedBytes(), usedPace * newKeys, HORIZON),
+                        timeFor(bytes - latest.usedBytes(), paceOfNewKeys(steps), HORIZON),
+                        timeFor(room, paceAcrossCompactions(), HORIZON),
                         timeFor(
-                                bytes - latest.fileBytes(),
-                                filePace,
+                                room,
+                                sortedPaces(steps, Sample::fileBytes)[0],
                                 timeUntilCompaction().orElse(HORIZON)))
                 .flatMap(Optional::stream)
                 .filter(time -> time.compareTo(HORIZON) < 0)
                 .min(Comparator.naturalOrder());
+    }
+
+    /** Compares with the earlier loads too, because a runaway client writes on top of the usual overwrites. */
+    private double paceOfNewKeys(List<Step> steps) {
+        List<Step> interval = findSteps(Duration.ZERO, MIN_COMPACTION_INTERVAL, 1);
+        // A file that has leveled off shows that its load as a whole is not new keys.
+        boolean isGrowing = interval.isEmpty() || interval.get(0).perSecond(Sample::fileBytes) > 0;
+        Stream<Load> earlier = IntStream.rangeClosed(1, INTERVALS_TO_OUTLAST)
+                .mapToObj(count -> findSteps(MIN_COMPACTION_INTERVAL.multipliedBy(count), STEP, STEPS))
+                .filter(found -> !found.isEmpty())
+                .map(Load::of);
+        return Stream.concat(isGrowing ? Stream.of(Load.NONE) : Stream.empty(), earlier)
+                .mapToDouble(Load.of(steps)::bytesOfNewKeysBeyond)
+                .max()
+                .orElse(0);
+    }
+
+    private double paceAcrossCompactions() {
+        List<Step> steps = findSteps(Duration.ZERO, MIN_COMPACTION_INTERVAL, INTERVALS_TO_OUTLAST);
+        long compacted = steps.stream()
+                .filter(step -> step.perSecond(Sample::compactRevision) > 0)
+                .count();
+        return compacted < INTERVALS_TO_OUTLAST - 1 ? 0 : sortedPaces(steps, Sample::fileBytes)[0];
+    }
+
+    private static double[] sortedPaces(List<Step> steps, ToLongFunction<Sample> measure) {
+        return steps.stream()
+                .mapToDouble(step -> step.perSecond(measure))
+                .sorted()
+                .toArray();
     }
 
     private static Optional<Duration> timeFor(long bytes, double bytesPerSecond, Duration limit) {
@@ -84,18 +129,20 @@ record PresentPace(DatabaseHistory history) {
                         .filter(time -> time.compareTo(limit) < 0);
     }
 
-    /** Returns up to {@link #STEPS}, the latest first. */
-    private List<Step> findSteps() {
-        List<Sample> samples = history.samples();
+    /** Returns that many steps in a row, of which the latest has that age, or none if the history is too short. */
+    private List<Step> findSteps(Duration age, Duration length, int count) {
+        List<Sample> samples = history.samples().stream()
+                .filter(sample -> between(sample, history.latest()).compareTo(age) >= 0)
+                .toList();
         List<Step> steps = new ArrayList<>();
         int end = samples.size() - 1;
-        for (int start = end - 1; start >= 0 && steps.size() < STEPS; start--) {
-            if (between(samples.get(start), samples.get(end)).compareTo(STEP) >= 0) {
+        for (int start = end - 1; start >= 0 && steps.size() < count; start--) {
+            if (between(samples.get(start), samples.get(end)).compareTo(length) >= 0) {
                 steps.add(new Step(samples.get(start), samples.get(end)));
                 end = start;
             }
         }
-        return steps;
+        return steps.size() == count ? steps : List.of();
     }
 
     /** Expects the next compaction after as long as the last one took to come. Returns empty if it is overdue. */

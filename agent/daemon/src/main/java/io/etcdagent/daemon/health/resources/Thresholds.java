@@ -201,7 +201,7 @@ public record Thresholds(
                 .map(MemberStatus::dbSize)
                 .orElseThrow(() -> new NoResultException("the local member did not report its database size"));
         double usedPercent = quota.percentOf(size);
-        Optional<Duration> timeLeft = timeUntilQuota(node);
+        Optional<Duration> timeLeft = quota.isCriticalAt(size) ? Optional.empty() : timeUntilQuota(node);
         boolean warning = Check.QUOTA_USAGE.isViolated(usedPercent, threshold(Check.QUOTA_USAGE))
                 || timeLeft.filter(time -> time.compareTo(MIN_TIME_UNTIL_QUOTA) < 0)
                         .isPresent();

@@ -28,6 +28,8 @@ class PresentPaceTest {
         private long nextCompactRevision;
         private long fileBytes;
         private long overwrites;
+        private long tinyKeysPerQuarter;
+        private long tinyKeys;
         private long compactedOverwrites;
         private long nextCompactedOverwrites;
 
@@ -41,7 +43,8 @@ class PresentPaceTest {
             for (int quarter = 1; quarter <= 4 * minutes; quarter++) {
                 keys += 256L * newMib;
                 overwrites += 256L * overwrittenMib;
-                revision += 256L * (newMib + overwrittenMib);
+                tinyKeys += tinyKeysPerQuarter;
+                revision += 256L * (newMib + overwrittenMib) + tinyKeysPerQuarter;
                 fileBytes = Math.max(fileBytes, usedBytes());
                 if (++quarters % (4L * compactionMinutes) == 0) {
                     compactRevision = nextCompactRevision;
@@ -49,7 +52,8 @@ class PresentPaceTest {
                     nextCompactRevision = revision;
                     nextCompactedOverwrites = overwrites;
                 }
-                history = history.with(new Sample(nanos(), fileBytes, usedBytes(), keys, revision, compactRevision));
+                history = history.with(
+                        new Sample(nanos(), fileBytes, usedBytes(), keys + tinyKeys, revision, compactRevision));
                 if (timeLeft().isPresent()) {
                     warnedAfter = Math.min(warnedAfter, (quarter + 3) / 4);
                 }
@@ -71,26 +75,54 @@ class PresentPaceTest {
     }
 
     @ParameterizedTest
-    @CsvSource({"5, 240, 0", "5, 10, 0", "5, 10, 40", "60, 20, 5", "100000, 8, 0", "100000, 0, 8", "60, 0, 100"})
-    void timeUntil_quotaWithinHours_warnsWithinThreeMinutes(int compactionMinutes, int newMib, int overwrittenMib) {
+    @CsvSource({
+        "5, 0, 240, 0",
+        "5, 1, 10, 1",
+        "5, 40, 10, 40",
+        "60, 5, 20, 5",
+        "100000, 0, 8, 0",
+        "100000, 0, 0, 8",
+        "60, 1, 0, 100"
+    })
+    void timeUntil_quotaWithinHours_warnsWithinFourMinutes(
+            int compactionMinutes, int usualMib, int newMib, int overwrittenMib) {
         Database database = new Database(compactionMinutes);
-        database.write(182, 0, compactionMinutes <= 60 ? 1 : 0);
+        database.write(182, 0, usualMib);
 
-        assertEquals(3, database.write(8, newMib, overwrittenMib), 1);
+        assertTrue(database.write(8, newMib, overwrittenMib) <= 4);
     }
 
     @Test
-    void timeUntil_newKeysAcrossCompactions_keepsTheEstimateUntilTheyEnd() {
+    void timeUntil_newKeysOnTopOfOverwrites_keepsWarningUntilTheyEnd() {
         Database database = new Database(5);
+        database.write(30, 0, 10);
         database.write(4, 20, 10);
-        for (int minute = 4; minute < 30; minute++) {
+        for (int minute = 4; minute < 40; minute++) {
             database.write(1, 20, 10);
-            assertEquals(98 - minute, (double) database.timeLeft().orElseThrow().toMinutes(), 6);
+            assertEquals(96 - minute, (double) database.timeLeft().orElseThrow().toMinutes(), 15);
         }
 
-        database.write(1, 0, 10);
+        database.write(10, 0, 10);
 
         assertEquals(Optional.empty(), database.timeLeft());
+    }
+
+    @Test
+    void timeUntil_newKeysBeginTogetherWithOverwrites_warnsAfterSeveralCompactions() {
+        Database database = new Database(5);
+        database.write(31, 0, 1);
+
+        assertEquals(21, database.write(30, 10, 40), 3);
+    }
+
+    /** Most writes create a key, but nearly all bytes are overwrites. */
+    @Test
+    void timeUntil_smallNewKeysBesideLargeOverwrites_staysSilent() {
+        Database database = new Database(5);
+        database.tinyKeysPerQuarter = 20_000;
+        database.write(20, 0, 1);
+
+        assertEquals(NEVER, database.write(60, 0, 20));
     }
 
     @ParameterizedTest
