@@ -66,7 +66,7 @@ scenario_runbook_keys_from_history() {
 scenario_runbook_hot_keys() {
     assert load fill /catalog/ 8000 600 && assert load compact && assert load busy 400 || return 1
     assert run_runbook 'Find the keys that are written most' || return 1
-    assert [ "$(sed -n '/PREFIX$/,$s/.*  //p' <<<"$output" | sed -n 2,4p | xargs)" = '/jobs/ /election/leader /catalog/' ] || return 1
+    assert [ "$(grep -oE '/jobs/|/election/leader|/catalog/' <<<"$output" | xargs)" = '/jobs/ /election/leader /catalog/' ] || return 1
     assert etcdctl_with_long_timeout host1 del --prefix /catalog/ >/dev/null
 }
 

@@ -113,13 +113,19 @@ final class UndeleteIT extends CtlFixture {
     void revision_takesTheKeysAsTheyWereThen() {
         put("/b/earlier", "deleted on purpose");
         delete("/b/earlier");
+        put("/b/terminating", "then");
         long revision = put("/b/kept", "good");
         put("/b/kept", "spoiled");
         put("/b/later", "x");
         etcdctl.run("del", "--prefix", "/b/");
 
-        assertEquals(0, run("undelete", "/b/", "--rev", "" + revision, "-y").exitCode());
-        assertEquals("/b/kept good", read("/b/"));
+        put("/b/terminating", "later");
+
+        CtlResult result = run("undelete", "/b/", "--rev", "" + revision, "-y");
+
+        assertEquals(0, assertOutContains("Not reset: 1 key written since then, such as /b/terminating", result));
+        assertOutContains("Left out: 1 key deleted earlier", result);
+        assertEquals("/b/kept good /b/terminating later", read("/b/"));
 
         etcdctl.run("compact", "--physical", "" + put("/b-other", ""));
         assertEquals(1, assertErrContains("ends at the last compaction", run("undelete", "/b/", "-y")));
@@ -129,7 +135,9 @@ final class UndeleteIT extends CtlFixture {
     @Test
     void file_takesWhatItHasAndIsChecked() throws Exception {
         put("/c/before", "deleted before the backup");
+        put("/c/before-too", "");
         long deletion = delete("/c/before");
+        delete("/c/before-too");
         put("/c/lost", "from the backup");
         put("/c/present", "old");
         Path file = directory.resolve("backup.db");
@@ -144,7 +152,9 @@ final class UndeleteIT extends CtlFixture {
         assertEquals(0, run("undelete", "/c/", "-y", "--file", file.toString()).exitCode());
 
         assertEquals("/c/lost from the backup /c/present new", read("/c/"));
-        assertOutContains("--rev " + (deletion - 1), run("undelete", "/c/", "-y", "--file", file.toString()));
+        CtlResult again = run("undelete", "/c/", "-y", "--file", file.toString());
+        assertEquals(1, assertErrContains("--rev " + (deletion - 1), again));
+        assertErrContains("2 keys deleted earlier, at revision " + deletion + " to ", again);
     }
 
     @Test
@@ -183,7 +193,7 @@ final class UndeleteIT extends CtlFixture {
         put("/etcd-agent/former", "x");
         delete("/etcd-agent/former");
 
-        assertOutContains("of etcd-agent itself", run("undelete", "/etcd-agent/", "-y"));
+        assertEquals(1, assertErrContains("of etcd-agent itself", run("undelete", "/etcd-agent/f", "-y")));
         assertEquals(RequestOutcome.FAILED, send("/", "/etcd-agent/former").outcome());
         assertEquals(RequestOutcome.FAILED, send("/e/", "/elsewhere").outcome());
         assertEquals("", read("/etcd-agent/former") + read("/elsewhere"));

@@ -14,9 +14,9 @@ import io.etcdagent.protocol.InspectLine.KeyView;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.DataQuery;
 import java.util.Base64;
-import java.util.HashSet;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.OptionalLong;
-import java.util.Set;
 
 /**
  * Feeds {@link DeletedKeys} from etcd's history or from a file. The values are then in memory, so a compaction no longer
@@ -28,7 +28,7 @@ record DeletedKeySearch(EtcdAgentCtl ctl, byte[] prefix, OptionalLong revision) 
     static final long MAX_MEMORY_BYTES = Runtime.getRuntime().maxMemory() / 2;
 
     DeletedKeys inHistory() throws AgentException, CommandException {
-        DeletedKeys keys = new DeletedKeys(revision, Change::deleted, MAX_MEMORY_BYTES);
+        DeletedKeys keys = DeletedKeys.inHistory(revision, MAX_MEMORY_BYTES);
         DataQuery query = DataQuery.all().prefix(prefix);
         try (ProgressLine progress = new ProgressLine(ctl.terminal())) {
             KeySource.fromAgent(ctl.agent().changes(query.newestFirst(), IDLE_TIMEOUT))
@@ -67,18 +67,18 @@ record DeletedKeySearch(EtcdAgentCtl ctl, byte[] prefix, OptionalLong revision) 
 
     /** Without a revision, takes the keys that the file has. Those that were deleted before a backup stay deleted. */
     DeletedKeys inFile(DatabaseFile file) throws AgentException, CommandException {
-        Set<ByteString> present = new HashSet<>();
+        Map<ByteString, Long> present = new HashMap<>();
         KeySource.fromAgent(ctl.agent().keys(DataQuery.all().prefix(prefix).keysOnly(), IDLE_TIMEOUT))
                 .read(ctl, line -> {
                     if (line.key() != null) {
-                        present.add(nameOf(line.key()));
+                        present.put(nameOf(line.key()), line.key().modRevision());
                     }
                 });
         ByteString selector = ByteString.copyFrom(prefix);
         return file.readIntact(store -> {
             DeletedKeys keys = new DeletedKeys(
                     OptionalLong.of(store.resolveRevision(revision)),
-                    newest -> !present.contains(newest.key()),
+                    newest -> present.getOrDefault(newest.key(), 0L),
                     MAX_MEMORY_BYTES);
             store.forEachChange(
                     Long.MAX_VALUE,

@@ -4,10 +4,11 @@ import com.google.protobuf.ByteString;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
+import java.util.LongSummaryStatistics;
 import java.util.Map;
 import java.util.OptionalLong;
-import java.util.function.Predicate;
 import java.util.function.Supplier;
+import java.util.function.ToLongFunction;
 
 /**
  * Finds the keys that were there and are absent now, in changes that arrive newest first. In that order, it keeps only
@@ -18,8 +19,11 @@ final class DeletedKeys {
     /** About how much memory a key takes besides its name and value. */
     private static final int OVERHEAD_BYTES = 200;
 
+    /** What is known of a key from its newest change. */
+    private record Newest(long deletedAt, long presentRevision) {}
+
     /** Marks a key whose older changes do not matter. */
-    private static final Long SETTLED = -1L;
+    private static final Newest SETTLED = new Newest(-1, -1);
 
     /** A put or a deletion. */
     record Change(
@@ -44,56 +48,70 @@ final class DeletedKeys {
     }
 
     private final OptionalLong revision;
-    private final Predicate<Change> isAbsent;
+    private final ToLongFunction<Change> presentRevision;
     private final long maxMemoryBytes;
-
-    /** For each key that was seen, the revision of its last deletion, or 0, while its value is still sought. */
-    private final Map<ByteString, Long> seen = new HashMap<>();
-
+    private final Map<ByteString, Newest> seen = new HashMap<>();
     private final List<MissingKey> found = new ArrayList<>();
     private final List<ByteString> leased = new ArrayList<>();
-    private long deletedEarlier;
-    private long latestEarlierDeletion;
+    private final List<ByteString> rewritten = new ArrayList<>();
+    private final LongSummaryStatistics earlierDeletions = new LongSummaryStatistics();
     private long memoryBytes;
-    private boolean hasCandidate;
+    private boolean hasPresentKey;
 
     /**
      * Creates an empty search.
      *
      * @param revision the revision at which the keys were there, or empty for the last value of each
-     * @param isAbsent decides by a key's newest change
+     * @param presentRevision returns, for a key's newest change, when the key in etcd was modified, or 0 if it is absent
      */
-    DeletedKeys(OptionalLong revision, Predicate<Change> isAbsent, long maxMemoryBytes) {
+    DeletedKeys(OptionalLong revision, ToLongFunction<Change> presentRevision, long maxMemoryBytes) {
         this.revision = revision;
-        this.isAbsent = isAbsent;
+        this.presentRevision = presentRevision;
         this.maxMemoryBytes = maxMemoryBytes;
+    }
+
+    /** Returns a search in changes that end with the present. */
+    static DeletedKeys inHistory(OptionalLong revision, long maxMemoryBytes) {
+        return new DeletedKeys(revision, newest -> newest.deleted() ? 0 : newest.revision(), maxMemoryBytes);
     }
 
     void add(Change change) {
         if (isOverLimit()) {
             return;
         }
-        Long deletedAt = seen.get(change.key());
-        if (deletedAt == null) {
-            deletedAt = isAbsent.test(change) ? (change.deleted() ? change.revision() : 0) : SETTLED.longValue();
-            seen.put(change.key(), deletedAt);
-            memoryBytes += OVERHEAD_BYTES + change.key().size();
-        }
-        boolean decides = revision.isPresent() ? change.revision() <= revision.getAsLong() : !change.deleted();
-        hasCandidate |= revision.isPresent() ? decides && !change.deleted() : change.deleted();
-        if (deletedAt.equals(SETTLED) || !decides) {
+        Newest newest = seen.computeIfAbsent(change.key(), key -> {
+            memoryBytes += OVERHEAD_BYTES + key.size();
+            return new Newest(change.deleted() ? change.revision() : 0, presentRevision.applyAsLong(change));
+        });
+        if (newest.equals(SETTLED) || !decides(change, newest)) {
             return;
         }
         seen.put(change.key(), SETTLED);
-        if (change.deleted()) {
-            deletedEarlier++;
-            latestEarlierDeletion = Math.max(latestEarlierDeletion, change.revision());
+        if (newest.presentRevision() != 0) {
+            notePresent(change, newest.presentRevision());
+        } else if (change.deleted()) {
+            earlierDeletions.accept(change.revision());
         } else if (change.hasLease()) {
             leased.add(change.key());
         } else {
-            MissingKey key = new MissingKey(change.key(), change.value().get(), change.createRevision(), deletedAt);
-            found.add(key);
-            memoryBytes += key.value().length;
+            byte[] value = change.value().get();
+            found.add(new MissingKey(change.key(), value, change.createRevision(), newest.deletedAt()));
+            memoryBytes += value.length;
+        }
+    }
+
+    /** Without a revision, an absent key needs its last value, and a present one matters only if it was ever deleted. */
+    private boolean decides(Change change, Newest newest) {
+        return revision.isPresent()
+                ? change.revision() <= revision.getAsLong()
+                : change.deleted() == (newest.presentRevision() != 0);
+    }
+
+    private void notePresent(Change change, long modRevision) {
+        boolean wasSought = revision.isEmpty() || !change.deleted();
+        hasPresentKey |= wasSought;
+        if (wasSought && modRevision != change.revision()) {
+            rewritten.add(change.key());
         }
     }
 
@@ -102,9 +120,9 @@ final class DeletedKeys {
         return memoryBytes > maxMemoryBytes;
     }
 
-    /** Returns whether the source has a deletion or, at the revision, a key, even if that key exists by now. */
-    boolean hasCandidate() {
-        return hasCandidate;
+    /** Returns whether a key would have been taken if it did not exist. */
+    boolean hasPresentKey() {
+        return hasPresentKey;
     }
 
     List<MissingKey> found() {
@@ -116,19 +134,22 @@ final class DeletedKeys {
         return leased;
     }
 
+    /** Returns the keys that exist, and were written after the value that would have been taken. */
+    List<ByteString> rewritten() {
+        return rewritten;
+    }
+
     /** Returns how many keys have only their deletion left, because a compaction has taken their value. */
     long compacted() {
         return revision.isPresent()
                 ? 0
-                : seen.values().stream().filter(state -> !state.equals(SETTLED)).count();
+                : seen.values().stream()
+                        .filter(key -> key.presentRevision() == 0)
+                        .count();
     }
 
-    /** Returns how many absent keys were already deleted at the requested revision. */
-    long deletedEarlier() {
-        return deletedEarlier;
-    }
-
-    long latestEarlierDeletion() {
-        return latestEarlierDeletion;
+    /** Returns the revisions at which absent keys were deleted before the requested one. */
+    LongSummaryStatistics earlierDeletions() {
+        return earlierDeletions;
     }
 }

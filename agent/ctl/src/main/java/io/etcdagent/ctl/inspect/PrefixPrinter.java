@@ -111,11 +111,11 @@ final class PrefixPrinter {
         return ExitCode.OK;
     }
 
-    /** Puts the rows with a tenth of the writes first. The others stay in the order of their sizes. */
+    /** Puts the rows with at least 1% of the writes first. The others stay in the order of their sizes. */
     private void moveBusyPrefixesUp() {
         long total = prefixes.stream().mapToLong(PrefixPrinter::writesOf).sum();
         if (total >= PrefixSizes.MIN_WRITES) {
-            prefixes.sort(Comparator.comparingLong(row -> writesOf(row) >= total / 10 ? -writesOf(row) : 0));
+            prefixes.sort(Comparator.comparingLong(row -> writesOf(row) >= total / 100 ? -writesOf(row) : 0));
         }
     }
 

@@ -62,7 +62,7 @@ public final class UndeleteCommand implements ClusterCommand {
             "Kubernetes sees these objects at once, and does not validate them. It deletes one again that has a"
                     + " deletionTimestamp, or whose namespace or owner is missing. So use a --rev from before the deletion"
                     + " began, and keep every kube-controller-manager stopped until the namespace and the owners are"
-                    + " back too.";
+                    + " back too. An object that is still terminating is not reset, unless you delete its key first.";
 
     private static final String HISTORY_FILE = "etcd-history.db";
 
@@ -105,11 +105,7 @@ public final class UndeleteCommand implements ClusterCommand {
                 .filter(key -> !key.name().startsWith(agentPrefix))
                 .sorted(CREATION_ORDER)
                 .toList();
-        long leased = deleted.leased().stream()
-                .filter(name -> !name.startsWith(agentPrefix))
-                .count();
-        long own = deleted.found().size() - keys.size() + deleted.leased().size() - leased;
-        UndeletePlan plan = UndeletePlan.of(keys, leased, own, deleted.compacted());
+        UndeletePlan plan = UndeletePlan.of(deleted, name -> name.startsWith(agentPrefix));
         ctl.json().setResult(plan);
         if (keys.isEmpty()) {
             return reportNothing(ctl, prefix, deleted, plan);
@@ -131,6 +127,12 @@ public final class UndeleteCommand implements ClusterCommand {
         try {
             deleted = file == null ? search.inHistory() : search.inFile(DatabaseFile.of(ctl, file));
         } catch (AgentProblemException e) {
+            if (e.kind() == AgentProblemException.Kind.UNAVAILABLE) {
+                // The agent offers a stale read, which is no use for a write.
+                Notice notice = Notice.of(EtcdAgentCtl.toNotice(e.problem()).summary())
+                        .withNext(NextStep.here("To check the cluster", Show.PROGRESS));
+                throw new CommandException(ExitCode.UNAVAILABLE, ctl.steps().apply(notice), e);
+            }
             if (e.kind() != AgentProblemException.Kind.COMPACTED || file != null || revision == null) {
                 throw e;
             }
@@ -148,22 +150,19 @@ public final class UndeleteCommand implements ClusterCommand {
     /** That the keys are back already is a success, so that the command can be repeated. That none was found is not. */
     private ExitCode reportNothing(EtcdAgentCtl ctl, byte[] prefix, DeletedKeys deleted, UndeletePlan plan)
             throws CommandException {
-        boolean isDone = deleted.hasCandidate() && plan.compacted() == 0;
-        String origin = " with the prefix '" + KeyFormat.format(prefix) + "' from "
-                + (file == null ? "etcd's history" : file) + ".";
+        UndeletePlan.EarlierDeletions earlier = plan.deletedEarlier();
+        boolean isDone = deleted.hasPresentKey() && plan.compacted() == 0 && (earlier == null || revision != null);
+        String origin =
+                " with the prefix '" + KeyFormat.format(prefix) + "' from " + (file == null ? "etcd's history" : file)
+                        + (revision == null ? "." : " at revision " + revision + ".");
         Notice notice = Notice.of((isDone ? "Nothing is left to bring back" : "No key can be brought back") + origin)
                 .withDetails(plan.describeOmissions());
-        if (deleted.deletedEarlier() > 0) {
-            long deletion = deleted.latestEarlierDeletion();
-            notice = notice.withDetail("It has " + UndeletePlan.countKeys(deleted.deletedEarlier())
-                            + " that had been deleted by revision " + deletion + ".")
-                    .withNext(NextStep.forCaller(
-                            "To take the keys from before that revision",
-                            repeat(ctl)
-                                    .removeOption("--rev")
-                                    .addOption("--rev", Long.toString(deletion - 1))
-                                    .toString()));
-        } else if (file == null) {
+        if (earlier != null) {
+            FollowUpCommand before =
+                    repeat(ctl).removeOption("--rev").addOption("--rev", Long.toString(earlier.fromRevision() - 1));
+            notice = notice.withNext(
+                    NextStep.forCaller("To take the keys from before those deletions", before.toString()));
+        } else if (file == null && revision == null && plan.leased() + plan.own() == 0) {
             notice = notice.withDetail("That history ends at the last compaction.")
                     .withNext(isDone ? List.of() : backupSteps(ctl));
         }
@@ -180,6 +179,10 @@ public final class UndeleteCommand implements ClusterCommand {
         ctl.terminal().print(plan.describeOmissions());
         if (revision == null && file == null && plan.deletions().size() > 1) {
             ctl.terminal().print("To take only the keys that were there at one revision, add --rev.");
+        }
+        if (file != null && plan.deletions().get(0).toRevision() == 0) {
+            ctl.terminal()
+                    .print("Until it is compacted, etcd's history may have newer values. To check, leave out --file.");
         }
         if (keys.stream().anyMatch(key -> key.name().startsWith(KUBERNETES_PREFIX))) {
             ctl.terminal().print(KUBERNETES_NEEDS);
@@ -258,9 +261,11 @@ public final class UndeleteCommand implements ClusterCommand {
                 .toList();
     }
 
-    private static List<NextStep> backupSteps(EtcdAgentCtl ctl) {
+    private static List<NextStep> backupSteps(EtcdAgentCtl ctl) throws CommandException {
         NextStep fromBackup = NextStep.forCaller(
-                "To take the keys from one, fill in its name",
+                ctl.host().address().isEmpty()
+                        ? "To take the keys from one, fill in its name"
+                        : "To take the keys from one, copy it to this machine, and fill in its path",
                 repeat(ctl).removeOption("--rev").addOption("--file", "FILE").toString());
         return Stream.concat(
                         ctl.steps().apply(List.of(NextStep.here("To list the backups", Show.BACKUPS))).stream(),

@@ -10,8 +10,10 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
 import java.util.List;
+import java.util.LongSummaryStatistics;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import org.jspecify.annotations.Nullable;
 
@@ -22,6 +24,9 @@ import org.jspecify.annotations.Nullable;
  * @param leased how many keys are left out because they had a lease
  * @param own how many are left out because they are the agents' own
  * @param compacted how many are left out because their values are compacted
+ * @param deletedEarlier the keys that are left out because they were already deleted at the revision, if any
+ * @param rewritten how many exist, but were written after the value that would have been taken
+ * @param firstRewritten the base64-encoded first of those
  * @param result null unless the agent was asked to create the keys
  */
 @Json
@@ -32,6 +37,9 @@ public record UndeletePlan(
         long leased,
         long own,
         long compacted,
+        @Nullable EarlierDeletions deletedEarlier,
+        long rewritten,
+        @Nullable String firstRewritten,
         @Nullable UndeleteResult result) {
 
     /** With more revisions than this, only those with a fifth of the keys keep a row of their own. */
@@ -47,14 +55,29 @@ public record UndeletePlan(
     @Json
     public record Deletion(long fromRevision, long toRevision, long keys, String firstKey) {}
 
-    static UndeletePlan of(List<MissingKey> keys, long leased, long own, long compacted) {
+    @Json
+    public record EarlierDeletions(long fromRevision, long toRevision, long keys) {}
+
+    /** Returns the plan for the keys that a search has found, without those for which {@code isOwn} holds. */
+    static UndeletePlan of(DeletedKeys search, Predicate<ByteString> isOwn) {
+        List<MissingKey> keys =
+                search.found().stream().filter(key -> !isOwn.test(key.name())).toList();
+        long leased = search.leased().stream().filter(isOwn.negate()).count();
+        List<ByteString> rewritten =
+                search.rewritten().stream().filter(isOwn.negate()).toList();
+        LongSummaryStatistics earlier = search.earlierDeletions();
         return new UndeletePlan(
                 keys.size(),
                 keys.stream().mapToLong(MissingKey::bytes).sum(),
                 group(keys),
                 leased,
-                own,
-                compacted,
+                search.found().size() - keys.size() + search.leased().size() - leased,
+                search.compacted(),
+                earlier.getCount() == 0
+                        ? null
+                        : new EarlierDeletions(earlier.getMin(), earlier.getMax(), earlier.getCount()),
+                rewritten.size(),
+                rewritten.isEmpty() ? null : encodeFirst(rewritten),
                 null);
     }
 
@@ -74,9 +97,7 @@ public record UndeletePlan(
                 Deletion last = rows.remove(rows.size() - 1);
                 rows.add(new Deletion(last.fromRevision(), revision, last.keys() + count, last.firstKey()));
             } else {
-                ByteString first = Collections.min(entry.getValue(), ByteString.unsignedLexicographicalComparator());
-                rows.add(new Deletion(
-                        revision, revision, count, Base64.getEncoder().encodeToString(first.toByteArray())));
+                rows.add(new Deletion(revision, revision, count, encodeFirst(entry.getValue())));
             }
             isLastRowOpen = !standsAlone;
         }
@@ -84,7 +105,8 @@ public record UndeletePlan(
     }
 
     UndeletePlan withResult(UndeleteResult newResult) {
-        return new UndeletePlan(keys, bytes, deletions, leased, own, compacted, newResult);
+        return new UndeletePlan(
+                keys, bytes, deletions, leased, own, compacted, deletedEarlier, rewritten, firstRewritten, newResult);
     }
 
     static String countKeys(long count) {
@@ -99,9 +121,7 @@ public record UndeletePlan(
         List<String> lines = new ArrayList<>();
         lines.add(Color.BOLD.apply(ROW_FORMAT.formatted("DELETED AT REVISION", "KEYS", "FIRST KEY")));
         for (Deletion row : deletions) {
-            String revisions = row.fromRevision() == row.toRevision()
-                    ? Long.toString(row.fromRevision())
-                    : row.fromRevision() + " to " + row.toRevision();
+            String revisions = formatRange(row.fromRevision(), row.toRevision());
             lines.add(ROW_FORMAT.formatted(
                     row.toRevision() == 0 ? "later than the file" : revisions,
                     row.keys(),
@@ -121,6 +141,24 @@ public record UndeletePlan(
         if (compacted > 0) {
             lines.add("Left out: " + countKeys(compacted) + " whose value a compaction has discarded.");
         }
+        if (deletedEarlier != null) {
+            lines.add("Left out: " + countKeys(deletedEarlier.keys()) + " deleted earlier, at revision "
+                    + formatRange(deletedEarlier.fromRevision(), deletedEarlier.toRevision()) + ".");
+        }
+        if (firstRewritten != null) {
+            lines.add("Not reset: " + countKeys(rewritten) + " written since then, such as "
+                    + KeyPrinter.formatKey(firstRewritten));
+        }
         return lines;
+    }
+
+    private static String formatRange(long from, long to) {
+        return from == to ? Long.toString(from) : from + " to " + to;
+    }
+
+    private static String encodeFirst(List<ByteString> names) {
+        return Base64.getEncoder()
+                .encodeToString(Collections.min(names, ByteString.unsignedLexicographicalComparator())
+                        .toByteArray());
     }
 }

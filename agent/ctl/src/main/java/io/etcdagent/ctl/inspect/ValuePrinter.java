@@ -56,7 +56,10 @@ final class ValuePrinter {
                 ? source.read(ctl, line -> setResult(source, line))
                 : source.print(ctl, this::printLine);
         if (!found) {
-            if (options.prefix) {
+            if (options.prefix && options.history) {
+                terminal.printError(
+                        "No key has or had the prefix '" + KeyFormat.format(name) + "' since the last compaction.");
+            } else if (options.prefix) {
                 source.reportNoKeys(ctl, name);
             } else {
                 reportFailure(describeAbsence(name, source.header().revision(), absence), NOT_FOUND);

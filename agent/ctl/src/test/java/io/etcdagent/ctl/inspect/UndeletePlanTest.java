@@ -22,7 +22,7 @@ class UndeletePlanTest {
 
     @Test
     void of_oneLargeDeletionAmongManySmall_keepsItsOwnRow() {
-        DeletedKeys keys = new DeletedKeys(OptionalLong.empty(), Change::deleted, Long.MAX_VALUE);
+        DeletedKeys keys = DeletedKeys.inHistory(OptionalLong.empty(), Long.MAX_VALUE);
         for (int number = 100; number < 400; number++) {
             addDeletion(keys, "/job/" + number, number < 250 ? number : number + 1);
             addDeletion(keys, "/shop/" + number, 250);
@@ -30,7 +30,7 @@ class UndeletePlanTest {
 
         assertEquals(
                 List.of("100 to 249 150 /job/100", "250 300 /shop/100", "251 to 400 150 /job/250"),
-                UndeletePlan.of(keys.found(), 0, 0, 0).formatTable().stream()
+                UndeletePlan.of(keys, name -> false).formatTable().stream()
                         .skip(1)
                         .map(row -> row.strip().replaceAll(" +", " "))
                         .toList());
@@ -39,7 +39,7 @@ class UndeletePlanTest {
     /** etcd keeps a deletion at the compacted revision, and removes the value before it. */
     @Test
     void compacted_deletionWithoutValue_isCounted() {
-        DeletedKeys keys = new DeletedKeys(OptionalLong.empty(), Change::deleted, Long.MAX_VALUE);
+        DeletedKeys keys = DeletedKeys.inHistory(OptionalLong.empty(), Long.MAX_VALUE);
         addDeletion(keys, "/a", 9);
         keys.add(change("/b", 8, true));
 
@@ -49,7 +49,7 @@ class UndeletePlanTest {
 
     @Test
     void add_beyondTheMemoryLimit_givesUp() {
-        DeletedKeys keys = new DeletedKeys(OptionalLong.empty(), Change::deleted, 10_000);
+        DeletedKeys keys = DeletedKeys.inHistory(OptionalLong.empty(), 10_000);
         for (int number = 0; number < 100; number++) {
             addDeletion(keys, "/" + number, 9);
         }

@@ -249,8 +249,8 @@ public final class DataReader {
         runScanner(openerOf(request, output), output, (scanner, lines) -> {
             if (!isLocal(scanner.member())) {
                 throw new EtcdException(
-                        EtcdException.Kind.UNREACHABLE,
-                        "the history is read from the local member, which is not available");
+                        EtcdException.Kind.REFUSED,
+                        "the history is read from the local member, which is not available. Ask another host's agent");
             }
             // A read of the file counts as two.
             runWithPermit(() -> {
