@@ -208,7 +208,7 @@ final class DataCommandsTest extends CtlFixture {
         WritesView writes = new WritesView(1205, 34, 300L);
         Function<List<NextStep>, FakeAgent.Script> response = steps -> lines(
                 HEADER,
-                InspectLine.of(new DatabaseUsage(9000, null, 8000L, 900L, writes, null, steps)),
+                InspectLine.of(new DatabaseUsage(9000, 10_000L, 8000L, 900L, writes, null, steps)),
                 InspectLine.of(new PrefixSizeView("L2Ev", false, 80, 7990, 0L, 5L)),
                 InspectLine.of(new PrefixSizeView("L2Iv", false, 1, 10, 500L, 400L)),
                 InspectLine.of(new PrefixSizeView("L2Mv", false, 0, 0, 400L, 800L)),

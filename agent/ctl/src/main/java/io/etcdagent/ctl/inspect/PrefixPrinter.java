@@ -81,8 +81,7 @@ final class PrefixPrinter {
         if (usage.writes() != null) {
             summary.add(formatWrites(usage.writes()));
         }
-        // A database that needs steps is short of space, so there the size matters most.
-        if (source.isFile() || usage.next().isEmpty()) {
+        if (source.isFile() || !isShortOfSpace(usage)) {
             moveBusyPrefixesUp();
         }
         List<String> limitation = usage.limitation() == null
@@ -109,6 +108,12 @@ final class PrefixPrinter {
         limitation.forEach(ctl.terminal()::printError);
         ctl.terminal().print(steps);
         return ExitCode.OK;
+    }
+
+    /** Then the size matters most. Steps alone do not say so, because any database can be worth a compaction. */
+    private static boolean isShortOfSpace(DatabaseUsage database) {
+        Long quota = database.quotaBytes();
+        return !database.next().isEmpty() && quota != null && database.databaseBytes() > quota / 2;
     }
 
     /** Puts the rows with at least 1% of the writes first. The others stay in the order of their sizes. */
