@@ -2,6 +2,7 @@ package io.etcdagent.datadir;
 
 import com.google.protobuf.ByteString;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -166,13 +167,23 @@ public final class PrefixSizes {
     private void dropSmallerHalf() {
         List<Node> nodes = new ArrayList<>();
         root.collectDescendants(nodes);
-        long[] sizes = nodes.stream().mapToLong(Node::maxBytes).sorted().toArray();
-        long[] writes = nodes.stream().mapToLong(Node::maxWrites).sorted().toArray();
+        // This runs for every few thousand keys, and the native binary does not inline streams.
+        long[] sizes = new long[nodes.size()];
+        long[] writes = new long[nodes.size()];
+        for (int index = 0; index < sizes.length; index++) {
+            sizes[index] = nodes.get(index).maxBytes();
+            writes[index] = nodes.get(index).maxWrites();
+        }
+        Arrays.sort(sizes);
+        Arrays.sort(writes);
         memoryBytes = dropDescendants(root, sizes[sizes.length / 2], writes[writes.length * 7 / 8]);
     }
 
     /** Drops the descendants within both limits, except for those of the latest key. Returns the memory of the others. */
     private long dropDescendants(Node parent, long maxBytes, long maxWrites) {
+        if (parent.children.isEmpty()) {
+            return 0;
+        }
         long remaining = 0;
         for (var children = parent.children.entrySet().iterator(); children.hasNext(); ) {
             Map.Entry<ByteString, Node> entry = children.next();
@@ -343,6 +354,9 @@ public final class PrefixSizes {
         }
 
         void collectDescendants(List<Node> nodes) {
+            if (children.isEmpty()) {
+                return;
+            }
             for (Node child : children.values()) {
                 nodes.add(child);
                 child.collectDescendants(nodes);
