@@ -20,10 +20,10 @@ final class DeletedKeys {
     private static final int OVERHEAD_BYTES = 200;
 
     /** What is known of a key from its newest change. */
-    private record Newest(long deletedAt, long presentRevision) {}
+    private record KeyState(long deletedAt, long presentRevision) {}
 
     /** Marks a key whose older changes do not matter. */
-    private static final Newest SETTLED = new Newest(-1, -1);
+    private static final KeyState SETTLED = new KeyState(-1, -1);
 
     /** A put or a deletion. */
     record Change(
@@ -50,7 +50,7 @@ final class DeletedKeys {
     private final OptionalLong revision;
     private final ToLongFunction<Change> presentRevision;
     private final long maxMemoryBytes;
-    private final Map<ByteString, Newest> seen = new HashMap<>();
+    private final Map<ByteString, KeyState> stateByKey = new HashMap<>();
     private final List<MissingKey> found = new ArrayList<>();
     private final List<ByteString> leased = new ArrayList<>();
     private final List<ByteString> rewritten = new ArrayList<>();
@@ -79,32 +79,32 @@ final class DeletedKeys {
         if (isOverLimit()) {
             return;
         }
-        Newest newest = seen.computeIfAbsent(change.key(), key -> {
+        KeyState state = stateByKey.computeIfAbsent(change.key(), key -> {
             memoryBytes += OVERHEAD_BYTES + key.size();
-            return new Newest(change.deleted() ? change.revision() : 0, presentRevision.applyAsLong(change));
+            return new KeyState(change.deleted() ? change.revision() : 0, presentRevision.applyAsLong(change));
         });
-        if (newest.equals(SETTLED) || !decides(change, newest)) {
+        if (state.equals(SETTLED) || !decides(change, state)) {
             return;
         }
-        seen.put(change.key(), SETTLED);
-        if (newest.presentRevision() != 0) {
-            notePresent(change, newest.presentRevision());
+        stateByKey.put(change.key(), SETTLED);
+        if (state.presentRevision() != 0) {
+            notePresent(change, state.presentRevision());
         } else if (change.deleted()) {
             earlierDeletions.accept(change.revision());
         } else if (change.hasLease()) {
             leased.add(change.key());
         } else {
             byte[] value = change.value().get();
-            found.add(new MissingKey(change.key(), value, change.createRevision(), newest.deletedAt()));
+            found.add(new MissingKey(change.key(), value, change.createRevision(), state.deletedAt()));
             memoryBytes += value.length;
         }
     }
 
     /** Without a revision, an absent key needs its last value, and a present one matters only if it was ever deleted. */
-    private boolean decides(Change change, Newest newest) {
+    private boolean decides(Change change, KeyState state) {
         return revision.isPresent()
                 ? change.revision() <= revision.getAsLong()
-                : change.deleted() == (newest.presentRevision() != 0);
+                : change.deleted() == (state.presentRevision() != 0);
     }
 
     private void notePresent(Change change, long modRevision) {
@@ -143,7 +143,7 @@ final class DeletedKeys {
     long compacted() {
         return revision.isPresent()
                 ? 0
-                : seen.values().stream()
+                : stateByKey.values().stream()
                         .filter(key -> key.presentRevision() == 0)
                         .count();
     }

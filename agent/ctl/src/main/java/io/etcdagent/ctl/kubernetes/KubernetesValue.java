@@ -123,9 +123,11 @@ public record KubernetesValue(
             return Optional.empty();
         }
         String name = bytes.substring(header.start(3), header.end(3)).toStringUtf8();
+        Optional<String> keyId =
+                header.group(2).equals("v2") ? findKeyId(bytes.substring(header.end())) : Optional.empty();
         String method = header.group(1).equals("kms")
                 ? "kms " + header.group(2) + " named " + name
-                        + (header.group(2).equals("v2") ? describeKeyId(bytes.substring(header.end())) : "")
+                        + keyId.map(id -> " and the key " + id).orElse("")
                 : header.group(1) + " and the key " + name;
         List<String> remarks =
                 List.of("Kubernetes has encrypted this with the provider " + method + ".", "To read it, use kubectl.");
@@ -133,12 +135,15 @@ public record KubernetesValue(
     }
 
     /** KMS v2 stores an EncryptedObject, whose second field names the key. */
-    private static String describeKeyId(ByteString encrypted) {
+    private static Optional<String> findKeyId(ByteString encrypted) {
+        if (encrypted.size() > MAX_BYTES) {
+            return Optional.empty();
+        }
         try {
-            String keyId = encrypted.size() > MAX_BYTES ? "" : new ProtoMessage(encrypted).text(2);
-            return keyId.isEmpty() || keyId.length() > MAX_ENCRYPTED_HEADER_BYTES ? "" : " and the key " + keyId;
+            return Optional.of(new ProtoMessage(encrypted).text(2))
+                    .filter(id -> !id.isEmpty() && id.length() <= MAX_ENCRYPTED_HEADER_BYTES);
         } catch (IOException e) {
-            return "";
+            return Optional.empty();
         }
     }
 }

@@ -32,7 +32,6 @@ final class YamlDocument {
 
     static final int MAX_DEPTH = 100;
 
-    /** The largest custom resource definitions have about a fifth as many. */
     static final int MAX_NODES = 300_000;
 
     /**
