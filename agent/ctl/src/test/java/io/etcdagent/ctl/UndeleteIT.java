@@ -125,6 +125,7 @@ final class UndeleteIT extends CtlFixture {
 
         assertEquals(0, assertOutContains("Not reset: 1 key written since then, such as /b/terminating", result));
         assertOutContains("Left out: 1 key deleted earlier", result);
+        assertOutContains("Left out: 1 key created after that revision", result);
         assertEquals("/b/kept good /b/terminating later", read("/b/"));
 
         etcdctl.run("compact", "--physical", "" + put("/b-other", ""));

@@ -141,11 +141,18 @@ final class DeletedKeys {
 
     /** Returns how many keys have only their deletion left, because a compaction has taken their value. */
     long compacted() {
-        return revision.isPresent()
-                ? 0
-                : stateByKey.values().stream()
-                        .filter(key -> key.presentRevision() == 0)
-                        .count();
+        return revision.isPresent() ? 0 : countAbsentWithoutValue();
+    }
+
+    /** Returns how many absent keys were first written after the requested revision. */
+    long createdLater() {
+        return revision.isPresent() ? countAbsentWithoutValue() : 0;
+    }
+
+    private long countAbsentWithoutValue() {
+        return stateByKey.values().stream()
+                .filter(state -> state.presentRevision() == 0)
+                .count();
     }
 
     /** Returns the revisions at which absent keys were deleted before the requested one. */

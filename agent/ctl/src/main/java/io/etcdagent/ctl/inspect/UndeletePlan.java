@@ -24,6 +24,7 @@ import org.jspecify.annotations.Nullable;
  * @param leased how many keys are left out because they had a lease
  * @param own how many are left out because they are the agents' own
  * @param compacted how many are left out because their values are compacted
+ * @param createdLater how many are left out because they were created after the revision
  * @param deletedEarlier the keys that are left out because they were already deleted at the revision, if any
  * @param rewritten how many exist, but were written after the value that would have been taken
  * @param firstRewritten the base64-encoded first of those
@@ -37,6 +38,7 @@ public record UndeletePlan(
         long leased,
         long own,
         long compacted,
+        long createdLater,
         @Nullable EarlierDeletions deletedEarlier,
         long rewritten,
         @Nullable String firstRewritten,
@@ -73,6 +75,7 @@ public record UndeletePlan(
                 leased,
                 search.found().size() - keys.size() + search.leased().size() - leased,
                 search.compacted(),
+                search.createdLater(),
                 earlier.getCount() == 0
                         ? null
                         : new EarlierDeletions(earlier.getMin(), earlier.getMax(), earlier.getCount()),
@@ -106,7 +109,17 @@ public record UndeletePlan(
 
     UndeletePlan withResult(UndeleteResult newResult) {
         return new UndeletePlan(
-                keys, bytes, deletions, leased, own, compacted, deletedEarlier, rewritten, firstRewritten, newResult);
+                keys,
+                bytes,
+                deletions,
+                leased,
+                own,
+                compacted,
+                createdLater,
+                deletedEarlier,
+                rewritten,
+                firstRewritten,
+                newResult);
     }
 
     static String countKeys(long count) {
@@ -140,6 +153,10 @@ public record UndeletePlan(
         }
         if (compacted > 0) {
             lines.add("Left out: " + countKeys(compacted) + " whose value a compaction has discarded.");
+        }
+        if (createdLater > 0) {
+            lines.add(
+                    "Left out: " + countKeys(createdLater) + " created after that revision. A later --rev takes them.");
         }
         if (deletedEarlier != null) {
             lines.add("Left out: " + countKeys(deletedEarlier.keys()) + " deleted earlier, at revision "
