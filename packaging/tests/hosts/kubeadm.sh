@@ -29,7 +29,7 @@ scenario_kubeadm_refusals() {
     local command
     for command in restart stop start 'recover --yes' 'rebuild --yes' 'leave --yes' 'rolling-restart -y'; do
         # shellcheck disable=SC2086 # split into arguments
-        assert exits_with 3 ctl host1 $command && assert output_contains /usr/share/doc/etcd-agent/kubeadm.md || return 1
+        assert exits_with 3 ctl host1 $command && assert output_contains /usr/share/doc/etcd-agent/kubernetes.md || return 1
     done
 }
 

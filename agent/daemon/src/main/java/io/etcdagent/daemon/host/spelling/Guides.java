@@ -6,7 +6,7 @@ public final class Guides {
     public static final String CERTIFICATES = "/usr/share/doc/etcd-agent/certificates.md";
     public static final String DIVERGENCE = "/usr/share/doc/etcd-agent/data-differs.md";
     public static final String FIRST_START = "/usr/share/doc/etcd-agent/first-start.md";
-    public static final String KUBEADM = "/usr/share/doc/etcd-agent/kubeadm.md";
+    public static final String KUBEADM = "/usr/share/doc/etcd-agent/kubernetes.md";
     public static final String KUBEADM_REPLACEMENT = "/usr/share/doc/etcd-agent/kubeadm-replace.md";
     public static final String KUBEADM_RESTORE = "/usr/share/doc/etcd-agent/kubeadm-restore.md";
     public static final String UPGRADE = "/usr/share/doc/etcd-agent/upgrade.md";
