@@ -16,6 +16,8 @@ import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.health.report.Concern;
 import io.etcdagent.daemon.health.report.Concerns;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
@@ -134,6 +136,21 @@ class LayersTest {
                 .should()
                 .dependOnClassesThat()
                 .resideInAPackage(packageName("operation.engine"))
+                .check(CLASSES);
+    }
+
+    /** Any client of etcd can forge a published finding. Gates get the one kind that they need as {@code LostFiles}. */
+    @Test
+    void gatesAndOperations_seeNoPublishedFindingOrConclusion() {
+        noClasses()
+                .that()
+                .resideInAnyPackage(Stream.of(
+                                "operation", "restart", "recover", "restore", "backup", "space", "rollout", "undelete")
+                        .map(name -> packageName(name + ".."))
+                        .toArray(String[]::new))
+                .should()
+                .accessClassesThat()
+                .belongToAnyOf(Findings.class, HealthCheck.class)
                 .check(CLASSES);
     }
 

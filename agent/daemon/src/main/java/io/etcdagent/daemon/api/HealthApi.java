@@ -6,7 +6,7 @@ import io.etcdagent.daemon.cluster.coordination.AgentRegistry;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor.HealthCheckException;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Rank;
 import io.etcdagent.daemon.etcd.model.SpaceUsage;
@@ -33,7 +33,6 @@ import io.etcdagent.protocol.HistoryView;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
-import io.etcdagent.protocol.Verdict;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -103,39 +102,62 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
 
     @Override
     public HealthReport health() {
-        return reports.of(monitor.latest());
+        return reports.of(monitor.latestCheck());
     }
 
     @Override
     public HealthReport freshHealth() {
         try {
-            HealthObservation observation = checkAgain();
-            HealthReport report = reports.of(observation);
-            return needsDiagnosis(report) ? diagnose(observation).orElseGet(() -> withoutDiagnosis(report)) : report;
+            boolean warned = reports.warnings().published() != null;
+            HealthCheck check = checkAgain();
+            boolean needed = needsDiagnosis(check);
+            Optional<Recommendation> fresh = needed ? diagnose(check) : Optional.empty();
+            HealthReport report = report(
+                    fresh.map(Recommendation::check).orElse(check),
+                    fresh.or(() -> reports.findCurrentDiagnosis(check)),
+                    warned);
+            return needed && fresh.isEmpty() ? withoutDiagnosis(report) : report;
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             return health();
         }
     }
 
-    /** Checks the cluster and this host, and withdraws the published warnings that no longer hold. */
-    private HealthObservation checkAgain() throws InterruptedException {
-        boolean warned = reports.warnings().published() != null;
+    /**
+     * Builds the report for a request.
+     *
+     * @param warned whether this agent had published warnings. Those that no longer hold are withdrawn before it answers
+     */
+    private HealthReport report(HealthCheck check, Optional<Recommendation> diagnosed, boolean warned) {
+        return reports.of(check, diagnosed, concerns -> {
+            if (warned && check.cluster().quorum() == Quorum.SERVING) {
+                reports.warnings().update(check.cluster(), concerns);
+                flushRegistration();
+            }
+        });
+    }
+
+    private void flushRegistration() {
+        try {
+            registry.flush(ETCD_TIMEOUT);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /** Checks the cluster and this host. */
+    private HealthCheck checkAgain() throws InterruptedException {
         Deadline deadline = time.after(PREFLIGHT_TIMEOUT);
         Time.Signal preflightDone = time.signal();
         preflight.refresh(preflightDone);
         reports.localChecks().node().refresh(deadline.remaining());
         refresh();
         preflightDone.await(deadline.remaining());
-        HealthObservation observation = monitor.latest();
-        if (observation.cluster().quorum() == Quorum.SERVING) {
+        HealthCheck check = monitor.latestCheck();
+        if (check.cluster().quorum() == Quorum.SERVING) {
             reports.rollouts().retryFailedPoll(time.after(ETCD_TIMEOUT));
-            if (warned) {
-                reports.warnings().update(observation.cluster(), reports.concerns(observation, Optional.empty()));
-                registry.flush(ETCD_TIMEOUT);
-            }
         }
-        return observation;
+        return check;
     }
 
     private static HealthReport withoutDiagnosis(HealthReport report) {
@@ -147,20 +169,20 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     }
 
     /** Returns whether to diagnose the member. A running operation knows why it is down, and reads the data itself. */
-    private boolean needsDiagnosis(HealthReport report) {
-        boolean unwell = report.node().verdict() != Verdict.HEALTHY
+    private boolean needsDiagnosis(HealthCheck check) {
+        boolean unwell = reports.verdicts().isHostUnwell(check)
                 || !preflight.latestReport().predictedFailures().isEmpty();
-        return unwell && !report.node().stale() && report.operation() == null;
+        return unwell
+                && !reports.verdicts().isStale(check.cluster(), monitor.age(check.observation()))
+                && operations.current().isEmpty();
     }
 
-    private Optional<HealthReport> diagnose(HealthObservation observation) throws InterruptedException {
+    private Optional<Recommendation> diagnose(HealthCheck check) throws InterruptedException {
         if (!diagnosisPermits.tryAcquire()) {
             return Optional.empty();
         }
         try {
-            return diagnoses
-                    .diagnose(observation, operations.intent(), DIAGNOSIS_TIMEOUT)
-                    .map(diagnosed -> reports.of(diagnosed.observation(), Optional.of(diagnosed)));
+            return diagnoses.diagnose(check, operations.intent(), DIAGNOSIS_TIMEOUT);
         } finally {
             diagnosisPermits.release();
         }
@@ -188,8 +210,8 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     public MembersView members() {
         // Refresh first, so that a member that has just recovered is not reported as down.
         refresh();
-        HealthObservation observation = monitor.latest();
-        MembersView view = reports.verdicts().members(observation, monitor.age(observation));
+        HealthCheck check = monitor.latestCheck();
+        MembersView view = reports.verdicts().members(check, monitor.age(check.observation()));
         // Without a quorum, reading the registry would only delay the response.
         if (view.members().stream().noneMatch(member -> member.verdict() == MemberVerdict.HEALTHY)) {
             return view;
@@ -240,10 +262,11 @@ final class HealthApi implements AgentApi.Health, DataReader.SpaceAdvisor {
     @Override
     public DiagnosisReport diagnosis() throws ApiException {
         try {
+            boolean warned = reports.warnings().published() != null;
             Recommendation diagnosed = diagnoses
                     .diagnose(checkAgain(), operations.intent(), FULL_DIAGNOSIS_TIMEOUT)
                     .orElseThrow(() -> ProblemType.NOT_READY.toException(STILL_READING));
-            HealthReport health = reports.of(diagnosed.observation(), Optional.of(diagnosed));
+            HealthReport health = report(diagnosed.check(), Optional.of(diagnosed), warned);
             return diagnosed.report().withReasons(health.reasons()).withNext(health.next());
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.backup;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.datadir.snapshot.Members;
@@ -21,10 +22,10 @@ final class BackupCandidates {
     private BackupCandidates() {}
 
     /** Returns the sources of a copy on this host. The local member is first if it qualifies, as it needs no network. */
-    static ProvenCopy.Choice choose(ClusterView cluster) {
-        List<Members.Member> serving = candidates(cluster, Optional.empty()).stream()
+    static ProvenCopy.Choice choose(ClusterView cluster, LostFiles lost) {
+        List<Members.Member> serving = candidates(cluster, lost, Optional.empty()).stream()
                 .sorted(Comparator.comparing(
-                        candidate -> !cluster.isLocal(candidate.member()) || isSuspect(cluster, candidate)))
+                        candidate -> !cluster.isLocal(candidate.member()) || isSuspect(cluster, lost, candidate)))
                 .map(candidate -> new Members.Member(
                         candidate.id().hex(), candidate.member().name()))
                 .toList();
@@ -39,7 +40,8 @@ final class BackupCandidates {
 
     /** Returns whether the members' data differs, and no majority has the same. */
     static boolean hasNoSoundMajority(ClusterView cluster) {
-        return cluster.findings().stream().anyMatch(finding -> finding.symptom() == Symptom.DIVERGED_WITHOUT_MAJORITY);
+        return cluster.ownFindings().stream()
+                .anyMatch(finding -> finding.symptom() == Symptom.DIVERGED_WITHOUT_MAJORITY);
     }
 
     /**
@@ -49,21 +51,23 @@ final class BackupCandidates {
      *
      * @param lastMemberId the hexadecimal ID of the member that created the last backup
      */
-    static OptionalInt rank(ClusterView cluster, Optional<String> lastMemberId) {
-        return localPosition(cluster, candidates(cluster, lastMemberId).stream());
+    static OptionalInt rank(ClusterView cluster, LostFiles lost, Optional<String> lastMemberId) {
+        return localPosition(cluster, candidates(cluster, lost, lastMemberId).stream());
     }
 
     /** Returns the rank of the local member among the few that normally alternate, or empty if it is not one of them. */
-    static OptionalInt rotationRank(ClusterView cluster) {
-        List<MemberObservation> candidates = candidates(cluster, Optional.empty());
+    static OptionalInt rotationRank(ClusterView cluster, LostFiles lost) {
+        List<MemberObservation> candidates = candidates(cluster, lost, Optional.empty());
         return localPosition(
                 cluster,
                 candidates.stream()
-                        .filter(candidate -> priority(cluster, candidate) == priority(cluster, candidates.get(0)))
+                        .filter(candidate ->
+                                priority(cluster, lost, candidate) == priority(cluster, lost, candidates.get(0)))
                         .limit(ALTERNATING_MEMBERS));
     }
 
-    private static List<MemberObservation> candidates(ClusterView cluster, Optional<String> lastMemberId) {
+    private static List<MemberObservation> candidates(
+            ClusterView cluster, LostFiles lost, Optional<String> lastMemberId) {
         String lastId = lastMemberId.orElse(null);
         return cluster.observations().stream()
                 .filter(observation -> !observation.member().learner()
@@ -71,7 +75,7 @@ final class BackupCandidates {
                         && !cluster.isDiverged(observation.member())
                         && (cluster.dataLoss().claims().containsKey(observation.id())
                                 || !cluster.rolledBackMembers().containsKey(observation.id())))
-                .sorted(Comparator.comparingInt((MemberObservation observation) -> priority(cluster, observation))
+                .sorted(Comparator.comparingInt((MemberObservation observation) -> priority(cluster, lost, observation))
                         .thenComparing(observation -> observation.id().hex().equals(lastId))
                         .thenComparing(MemberObservation::id))
                 .toList();
@@ -82,15 +86,14 @@ final class BackupCandidates {
      * with an unconfirmed report of a rollback or of damage is ranked last but not excluded, so that forged reports cannot
      * prevent backups.
      */
-    private static int priority(ClusterView cluster, MemberObservation candidate) {
-        return (isSuspect(cluster, candidate) ? 2 : 0) + (candidate.isLeader() ? 1 : 0);
+    private static int priority(ClusterView cluster, LostFiles lost, MemberObservation candidate) {
+        return (isSuspect(cluster, lost, candidate) ? 2 : 0) + (candidate.isLeader() ? 1 : 0);
     }
 
-    private static boolean isSuspect(ClusterView cluster, MemberObservation candidate) {
+    private static boolean isSuspect(ClusterView cluster, LostFiles lost, MemberObservation candidate) {
         return cluster.dataLoss().claims().containsKey(candidate.id())
-                || cluster.findings().stream()
-                        .anyMatch(finding -> finding.symptom() == Symptom.DATABASE_DAMAGED
-                                && finding.member().equals(candidate.id()));
+                || lost.damagedDatabases().stream()
+                        .anyMatch(finding -> finding.member().equals(candidate.id()));
     }
 
     private static OptionalInt localPosition(ClusterView cluster, Stream<MemberObservation> candidates) {

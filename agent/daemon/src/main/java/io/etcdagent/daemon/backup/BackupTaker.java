@@ -3,6 +3,7 @@ package io.etcdagent.daemon.backup;
 import io.etcdagent.daemon.backup.BackupFiles.Created;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.DataLoss;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.inspect.DataReader.MemberFinder;
 import io.etcdagent.daemon.inspect.SnapshotException;
@@ -30,9 +31,9 @@ public record BackupTaker(
      *
      * @throws SnapshotException if there is none
      */
-    Created take(ClusterView view, Consumer<TransferProgress> onProgress) throws SnapshotException {
+    Created take(ClusterView view, LostFiles lost, Consumer<TransferProgress> onProgress) throws SnapshotException {
         requireNoBlockingFact();
-        ProvenCopy.Choice choice = BackupCandidates.choose(view);
+        ProvenCopy.Choice choice = BackupCandidates.choose(view, lost);
         if (choice.serving().isEmpty()) {
             requireSoundLocalMember(view, choice.fallback().name());
         }

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.host.files.FileErrors;
 import io.etcdagent.daemon.host.files.Volumes;
@@ -95,6 +96,7 @@ public final class Backups implements AutoCloseable {
     private final LatestBackupTracker tracker;
     private final BackupTasks tasks;
     private final Supplier<ClusterView> cluster;
+    private final Supplier<LostFiles> lostFiles;
     private final Time time;
     private final Loop loop;
 
@@ -135,7 +137,8 @@ public final class Backups implements AutoCloseable {
                 new BackupNotes(host.stateDirectory()),
                 new LatestBackupTracker(
                         access.coordinationClient(), access.sharedState(), host.name(), host.keys(), host.time()),
-                access::latestView);
+                access::latestView,
+                access.health()::lostFiles);
     }
 
     public Backups(
@@ -144,7 +147,8 @@ public final class Backups implements AutoCloseable {
             BackupHooks hooks,
             BackupNotes notes,
             LatestBackupTracker tracker,
-            Supplier<ClusterView> cluster) {
+            Supplier<ClusterView> cluster,
+            Supplier<LostFiles> lostFiles) {
         this.config = config;
         this.taker = taker;
         this.files = taker.files();
@@ -152,6 +156,7 @@ public final class Backups implements AutoCloseable {
         this.notes = notes;
         this.tracker = tracker;
         this.cluster = cluster;
+        this.lostFiles = lostFiles;
         this.time = taker.time();
         this.tasks = new BackupTasks(time);
         this.lastPollNanos = time.nanos();
@@ -230,9 +235,9 @@ public final class Backups implements AutoCloseable {
                         recorded.map(LatestBackupRecord::durationMillis).orElse(0L)),
                 tracker.ownAge(),
                 blocker == null
-                        ? BackupCandidates.rank(view, recorded.map(LatestBackupRecord::memberId))
+                        ? BackupCandidates.rank(view, lostFiles.get(), recorded.map(LatestBackupRecord::memberId))
                         : OptionalInt.empty(),
-                blocker == null ? BackupCandidates.rotationRank(view) : OptionalInt.empty());
+                blocker == null ? BackupCandidates.rotationRank(view, lostFiles.get()) : OptionalInt.empty());
     }
 
     private void tryBackUp(Duration interval) {
@@ -266,6 +271,7 @@ public final class Backups implements AutoCloseable {
         long startNanos = time.nanos();
         Created created = taker.take(
                 cluster.get(),
+                lostFiles.get(),
                 progress -> tasks.report(
                         progress.bytes() < progress.totalBytes()
                                 ? "Received " + progress.describe() + "."
@@ -346,7 +352,7 @@ public final class Backups implements AutoCloseable {
         Created created =
                 backUp(beforeUpgradeTo == null ? BackupReason.REQUEST : BackupReason.UPGRADE, beforeUpgradeTo);
         Proof proof = created.proof();
-        ProvenCopy.Choice choice = BackupCandidates.choose(cluster.get());
+        ProvenCopy.Choice choice = BackupCandidates.choose(cluster.get(), lostFiles.get());
         boolean substitute = !proof.source().equals(choice.fallback());
         Notice notice = created.describe()
                 .withDetails(
@@ -416,7 +422,7 @@ public final class Backups implements AutoCloseable {
 
     private BackupsView view(List<BackupTask> latestTasks) {
         ClusterView view = cluster.get();
-        ProvenCopy.Choice choice = BackupCandidates.choose(view);
+        ProvenCopy.Choice choice = BackupCandidates.choose(view, lostFiles.get());
         // The operator is then asked to save each member's data, which must succeed as it does without a quorum.
         List<Members.Member> sources = BackupCandidates.hasNoSoundMajority(view) ? List.of() : choice.serving();
         return new BackupsView(

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.EtcdVersion;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -69,7 +70,8 @@ final class ClusterChecks {
     }
 
     /** Warns of a cluster with two voters, unless a member is down or still joining, which is a problem instead. */
-    static Optional<CheckView> voters(ClusterView view, Optional<LocalMember> settings, Spelling spelling) {
+    static Optional<CheckView> voters(Findings findings, Optional<LocalMember> settings, Spelling spelling) {
+        ClusterView view = findings.view();
         List<Member> voters = view.servingVoters();
         List<Member> others = view.allMembers().stream()
                 .filter(member -> !voters.contains(member))
@@ -81,7 +83,7 @@ final class ClusterChecks {
         }
         String message = "The cluster has only two voters";
         // A finding about a removed member already has the step that brings it back.
-        List<Step> steps = view.findings().stream().anyMatch(finding -> finding.symptom() == Symptom.UNLISTED)
+        List<Step> steps = findings.has(Symptom.UNLISTED)
                 ? List.of()
                 : List.of(Steps.join(voters).withPurpose("To add a third").on(Place.NEW_HOST));
         if (!others.isEmpty()) {

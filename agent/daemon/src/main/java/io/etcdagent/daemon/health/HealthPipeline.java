@@ -14,6 +14,8 @@ import io.etcdagent.daemon.cluster.network.TrafficProbe;
 import io.etcdagent.daemon.cluster.rollback.RollbackDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.health.report.Concerns;
@@ -27,7 +29,7 @@ import java.util.stream.Stream;
 
 /**
  * The steps of a health check that follow the probe of the members. {@link HealthMonitor} runs them on its thread, and
- * keeps their result. The screen, the API, the metrics and the gates all read that one record.
+ * keeps their result. The screens and the metrics read that one record, and the gates its measurements.
  */
 public record HealthPipeline(
         ClusterServices cluster,
@@ -70,7 +72,7 @@ public record HealthPipeline(
     }
 
     @Override
-    public HealthObservation complete(HealthObservation probed, boolean onDemand) throws InterruptedException {
+    public HealthCheck complete(HealthObservation probed, boolean onDemand) throws InterruptedException {
         Optional<UnitState> unit = probed.unit();
         ClusterView view = probed.cluster();
         Intent intent = reports.operations().intent();
@@ -91,21 +93,26 @@ public record HealthPipeline(
         view = quotas.apply(view, onDemand);
         view = events.apply(view, unit, disruption());
         view = view.withFindings(hostFindings(view));
-        view = addresses.apply(probed.withCluster(monitors.findings().addReported(view)));
+
+        // Gates decide on the measurements. What follows is published or concluded, and is only for reports and advice.
+        Findings findings =
+                addresses.apply(probed.withCluster(view), monitors.findings().findReported(view));
+        HealthObservation observation = probed.withCluster(findings.view());
 
         // Why? What has changed, what does etcd say, and what do its data and its last exit show?
-        view = monitors.evidence().apply(probed.withCluster(view), intent, onDemand);
-        view = monitors.findings().publish(view, monitors.diagnoses().findCurrent(probed.withCluster(view), intent));
-
-        checks.preflight().onHealthCheck(view, unit);
-        HealthObservation result = probed.withCluster(checks.guard().track(view, disruption()));
+        findings = monitors.evidence().apply(new HealthCheck(observation, findings), intent, onDemand);
+        findings = monitors.findings()
+                .publish(findings, monitors.diagnoses().findCurrent(new HealthCheck(observation, findings), intent));
+        checks.preflight().onHealthCheck(findings.view(), unit);
+        checks.guard().track(findings.view(), disruption());
+        HealthCheck result = new HealthCheck(observation, findings);
         monitors.diagnoses().onHealthCheck(result, intent);
 
         // What is wrong, the worst first?
         Concerns concerns = reports.concerns(result, monitors.diagnoses().findLatest(result, intent));
         reports.warnings().update(result.cluster(), concerns);
         reports.incidents().onHealthCheck(result, concerns, disruption());
-        return result;
+        return new HealthCheck(observation, findings, !concerns.node().isEmpty());
     }
 
     private CachedDisruption.State disruption() {
@@ -125,7 +132,7 @@ public record HealthPipeline(
      */
     private List<Finding> hostFindings(ClusterView view) {
         PreflightMonitor preflight = reports.localChecks().preflight();
-        boolean explained = view.findings().stream().anyMatch(Finding::isOutboundFailure)
+        boolean explained = view.ownFindings().stream().anyMatch(Finding::isOutboundFailure)
                 || view.bootstrapping()
                 || preflight.latestReport().has(PreflightFinding.Kind.WRONG_DATA);
         return Stream.concat(

@@ -10,7 +10,8 @@ import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Rank.Harm;
 import io.etcdagent.daemon.cluster.view.Symptom;
@@ -42,6 +43,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 
@@ -94,17 +96,27 @@ public record HealthReports(
     }
 
     /** Reports a health check with the last diagnosis that still holds, if any. */
-    public HealthReport of(HealthObservation observation) {
-        return of(observation, diagnoses.findCurrent(observation, operations.intent()));
+    public HealthReport of(HealthCheck health) {
+        return of(health, findCurrentDiagnosis(health), concerns -> {});
     }
 
-    public HealthReport of(HealthObservation observation, Optional<Recommendation> diagnosed) {
-        ClusterView view = observation.cluster();
-        List<CheckView> checks = checks(view);
-        Concerns concerns = concerns(observation, diagnosed, checks).withSteps(concern -> remedy(concern, view));
+    public Optional<Recommendation> findCurrentDiagnosis(HealthCheck health) {
+        return diagnoses.findCurrent(health, operations.intent());
+    }
+
+    /**
+     * Reports a health check.
+     *
+     * @param listener gets the list of what is wrong, so that nobody has to build it again
+     */
+    public HealthReport of(HealthCheck health, Optional<Recommendation> diagnosed, Consumer<Concerns> listener) {
+        List<CheckView> checks = checks(health.findings());
+        Concerns concerns =
+                concerns(health, diagnosed, checks).withSteps(concern -> remedy(concern, health.findings()));
+        listener.accept(concerns);
         HealthReport report = verdicts.report(
-                        observation,
-                        cluster.health().age(observation),
+                        health,
+                        cluster.health().age(health.observation()),
                         concerns,
                         diagnosed.map(found -> found.report().reasons()).orElse(List.of()))
                 .withOperation(operations.current().orElse(null))
@@ -116,20 +128,19 @@ public record HealthReports(
                 .withLastIncident(incidents.last().orElse(null));
         List<NextStep> plan = report.verdict() == Verdict.HEALTHY && diagnosed.isEmpty()
                 ? List.of()
-                : recommend(observation, diagnosed).nextSteps();
+                : recommend(health, diagnosed).nextSteps();
         return report.withNext(
                 Stream.concat(nextSteps(report, plan).stream(), stepsOf(operations.pendingWork()).stream())
                         .toList());
     }
 
     /** Returns what is wrong, without the steps that are costly to spell. */
-    public Concerns concerns(HealthObservation observation, Optional<Recommendation> diagnosed) {
-        return concerns(observation, diagnosed, checks(observation.cluster()));
+    public Concerns concerns(HealthCheck health, Optional<Recommendation> diagnosed) {
+        return concerns(health, diagnosed, checks(health.findings()));
     }
 
-    private Concerns concerns(
-            HealthObservation observation, Optional<Recommendation> diagnosed, List<CheckView> checks) {
-        ClusterView view = observation.cluster();
+    private Concerns concerns(HealthCheck health, Optional<Recommendation> diagnosed, List<CheckView> checks) {
+        ClusterView view = health.cluster();
         // A running operation knows why its member is down.
         List<Concern> diagnosis = diagnosed
                 .filter(found -> operations.current().isEmpty())
@@ -160,24 +171,25 @@ public record HealthReports(
         Optional<RolloutView> rollout = rollouts.active();
         rollout.flatMap(PlannedWork::describePause).ifPresent(others::add);
         others.addAll(PlannedWork.describeUnfinished(rollouts.unfinished()));
-        boolean suspectsChange = view.findings().stream().anyMatch(finding -> finding.symptom() == Symptom.CHANGED)
-                && recommend(observation, diagnosed).plan().suspectsChange();
+        boolean suspectsChange = health.findings().has(Symptom.CHANGED)
+                && recommend(health, diagnosed).plan().suspectsChange();
         Optional<Concern> maintenance =
-                PlannedWork.describe(cluster.sharedState().disruption(), rollout, view, staleAfter);
+                PlannedWork.describe(cluster.sharedState().disruption(), rollout, health.findings(), staleAfter);
         Optional<Concern> missingVolume =
                 Concerns.describeMissingVolume(localChecks.preflight().latestReport(), view, spelling);
         return Concerns.of(
-                observation,
+                health,
                 verdicts.node(),
                 new Concerns.Inputs(maintenance, others, diagnosis, missingVolume, suspectsChange));
     }
 
-    private List<CheckView> checks(ClusterView view) {
+    private List<CheckView> checks(Findings findings) {
+        ClusterView view = findings.view();
         List<CheckView> checks = new ArrayList<>(localChecks.latest(view));
         // An operation that replaces a member leaves two voters for a while, and during a rollout, the hosts differ.
         if (cluster.sharedState().disruption().state() instanceof CachedDisruption.State.Absent
                 && operations.current().isEmpty()) {
-            ClusterChecks.voters(view, agentProblems.identity().settings(), spelling)
+            ClusterChecks.voters(findings, agentProblems.identity().settings(), spelling)
                     .ifPresent(checks::add);
         }
         ClusterChecks.defectiveVersion(view).ifPresent(checks::add);
@@ -214,14 +226,14 @@ public record HealthReports(
     }
 
     /** Returns the steps of a concern that the planner does not attend to. */
-    private List<NextStep> remedy(Concern concern, ClusterView view) {
+    private List<NextStep> remedy(Concern concern, Findings findings) {
         Optional<LocalMember> settings = agentProblems.identity().settings();
         if (concern.id() == DiagnosisId.MIXED_VERSIONS) {
-            return spelling.spell(FindingSteps.alignVersions(view, spelling.supervisor(), settings));
+            return spelling.spell(FindingSteps.alignVersions(findings.view(), spelling.supervisor(), settings));
         }
         return concern.finding()
                 .filter(finding -> concern.rank().harm() == Harm.NONE)
-                .map(finding -> spelling.spell(FindingSteps.of(finding, view, spelling.supervisor(), settings)))
+                .map(finding -> spelling.spell(FindingSteps.of(finding, findings, spelling.supervisor(), settings)))
                 .orElse(concern.reason().next());
     }
 
@@ -239,8 +251,8 @@ public record HealthReports(
                 .toList();
     }
 
-    private Recommendation recommend(HealthObservation observation, Optional<Recommendation> diagnosed) {
-        return diagnosed.orElseGet(() -> diagnoses.recommend(observation, operations.intent(), Optional.empty()));
+    private Recommendation recommend(HealthCheck health, Optional<Recommendation> diagnosed) {
+        return diagnosed.orElseGet(() -> diagnoses.recommend(health, operations.intent(), Optional.empty()));
     }
 
     /** Selects the plan for etcd, or else the steps of the first problem that has any. */

@@ -236,6 +236,7 @@ public final class GateCheck {
         boolean readable = stage.holdsLock() || !cluster.servingVoters().isEmpty();
         return new GateInput(
                 observation,
+                observer.lostFiles(),
                 readable ? readLock(stage) : new LockState.Unknown(NO_QUORUM),
                 readable
                         ? readRecord(stage, coordination.record(), disruption -> reusable.test(cluster, disruption))

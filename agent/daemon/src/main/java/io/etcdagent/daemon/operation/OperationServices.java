@@ -73,7 +73,7 @@ public record OperationServices(
                 host.dataDirectory()
                         .map(data -> new DatabaseSwap(data, host.time().mutex())),
                 host.name());
-        ClusterObserver observer = cluster.access().health()::refreshOrUnknown;
+        ClusterObserver observer = ClusterObserver.of(cluster.access().health());
         EtcdFailover etcd = cluster.access().coordinationClient();
         Coordination coordination = new Coordination(
                 new RestartLock(etcd, host.keys(), host.time(), RestartLock.LEASE_TTL, CALL_TIMEOUT, lockListeners),

@@ -245,7 +245,7 @@ public final class JoinOperation extends MemberReplacement {
             outcome = outcome.withNotice(outcome.notice().withNext(spell(leave)));
         }
         Optional.ofNullable(joinPlan().replaced()).ifPresent(member -> deleteKeys(member.memberId()));
-        return outcome.withDetail(observer.observeCluster().failureTolerance().describe())
+        return outcome.withDetail(observer.failureTolerance().describe())
                 .withDetail(MemberRemoval.CLIENT_ENDPOINTS_REMINDER);
     }
 

@@ -13,6 +13,7 @@ import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.operation.OperationRun;
 import io.etcdagent.daemon.operation.OperationServices;
+import io.etcdagent.daemon.operation.member.ClusterObserver;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -115,12 +116,11 @@ public record MemberRemoval(OperationServices services) {
     }
 
     /** Describes the consequences of a removal. The view may be from before or after the removal. */
-    public static List<String> describeImpact(ClusterView cluster, MemberId member) {
-        String tolerance = cluster.members()
+    public static List<String> describeImpact(ClusterObserver observer, ClusterView cluster, MemberId member) {
+        RemainingQuorum remaining = cluster.members()
                 .map(list -> RemainingQuorum.of(cluster, list.without(member)))
-                .orElse(RemainingQuorum.of(cluster))
-                .failureTolerance()
-                .describe();
+                .orElse(RemainingQuorum.of(cluster));
+        String tolerance = observer.failureTolerance(remaining).describe();
         return List.of(
                 cluster.find(member).isPresent()
                         ? "Without this member, " + Character.toLowerCase(tolerance.charAt(0)) + tolerance.substring(1)

@@ -273,9 +273,8 @@ public final class RecoverOperation extends MemberReplacement {
             // ending.
             notice = notice.withDetail("Cannot clean up this host: " + e.getMessage());
         }
-        return run.fail(
-                notice.withDetail(observer.observeCluster().failureTolerance().describe())
-                        .withNext(spell(Steps.RECOVER.withPurpose("After fixing the cause"))));
+        return run.fail(notice.withDetail(observer.failureTolerance().describe())
+                .withNext(spell(Steps.RECOVER.withPurpose("After fixing the cause"))));
     }
 
     @Override

@@ -6,8 +6,8 @@ import static io.etcdagent.daemon.operation.gates.GateResult.fail;
 import static io.etcdagent.daemon.operation.gates.GateResult.pass;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.cluster.view.RemainingQuorum;
-import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.operation.gates.Gate;
@@ -37,7 +37,7 @@ public final class ClearAlarmGates {
      * Evaluates every gate in order, or only the first one if the cluster is unreachable. The lock must be free, because
      * an operation that waits for it would proceed as soon as the alarm is cleared.
      */
-    public static List<GateView> check(ClusterView cluster, LockState lock, RecordState record) {
+    public static List<GateView> check(ClusterView cluster, LostFiles lost, LockState lock, RecordState record) {
         GateView reachable = clusterReachable(cluster).toView(GateId.CLUSTER_REACHABLE);
         if (!reachable.passed()) {
             return List.of(reachable);
@@ -49,14 +49,13 @@ public final class ClearAlarmGates {
                 allMembersHealthy(cluster).toView(GateId.ALL_MEMBERS_HEALTHY),
                 StopGates.noOtherDisruption(record).toView(GateId.NO_OTHER_DISRUPTION),
                 StopGates.lockAvailable(lock).toView(GateId.LOCK_AVAILABLE)));
-        findDamage(cluster).ifPresent(gates::add);
+        findDamage(cluster, lost).ifPresent(gates::add);
         return Gate.pruneCauses(gates);
     }
 
     /** Every member is defragmented, so the damage that another agent has published counts too. */
-    private static Optional<GateView> findDamage(ClusterView cluster) {
-        return cluster.findings().stream()
-                .filter(finding -> finding.symptom() == Symptom.DATABASE_DAMAGED)
+    private static Optional<GateView> findDamage(ClusterView cluster, LostFiles lost) {
+        return lost.damagedDatabases().stream()
                 .findFirst()
                 .map(finding -> fail(
                         finding.describe(cluster) + ", and a defragmentation would crash it.",

@@ -170,7 +170,7 @@ public final class ClearAlarmOperation extends Operation {
     }
 
     private static List<GateView> failedGates(GateInput input) {
-        return Gate.failed(ClearAlarmGates.check(input.cluster(), input.lock(), input.record()));
+        return Gate.failed(ClearAlarmGates.check(input.cluster(), input.lostFiles(), input.lock(), input.record()));
     }
 
     private ClusterView requireGates() throws OperationAbortedException {

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.backup.BackupFiles.Backup;
 import io.etcdagent.daemon.backup.BackupFiles.Created;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.cluster.coordination.SharedState;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.etcd.client.EtcdFailover;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
@@ -63,7 +64,9 @@ class BackupsTest {
                 lastMember > 0 ? Optional.of(id(lastMember).hex()) : Optional.empty();
         return IntStream.rangeClosed(1, 3)
                 .mapToObj(local -> BackupCandidates.rank(
-                        cluster.local(Optional.of(id(local))).cluster(), lastMemberId))
+                        cluster.local(Optional.of(id(local))).cluster(),
+                        cluster.findings().lostFiles(),
+                        lastMemberId))
                 .toList();
     }
 
@@ -116,7 +119,11 @@ class BackupsTest {
     }
 
     private static List<String> sourcesOnM2(ClusterFixture cluster) {
-        return BackupCandidates.choose(cluster.local(Optional.of(id(2))).cluster()).serving().stream()
+        return BackupCandidates.choose(
+                        cluster.local(Optional.of(id(2))).cluster(),
+                        cluster.findings().lostFiles())
+                .serving()
+                .stream()
                 .map(Members.Member::name)
                 .toList();
     }
@@ -230,12 +237,14 @@ class BackupsTest {
                 new BackupHooks(DIRECTORY, new FakeHooks(), time),
                 new BackupNotes(DIRECTORY),
                 new LatestBackupTracker(etcd, cache, "host1", keys, time),
-                () -> ClusterFixture.of(1).cluster());
+                () -> ClusterFixture.of(1).cluster(),
+                () -> LostFiles.NONE);
     }
 
     @Test
     void rank_singleMember_isAlwaysFirst() {
         assertEquals(
-                OptionalInt.of(0), BackupCandidates.rank(ClusterFixture.of(1).cluster(), Optional.of(id(1).hex())));
+                OptionalInt.of(0),
+                BackupCandidates.rank(ClusterFixture.of(1).cluster(), LostFiles.NONE, Optional.of(id(1).hex())));
     }
 }

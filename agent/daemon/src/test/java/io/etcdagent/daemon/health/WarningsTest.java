@@ -126,7 +126,7 @@ class WarningsTest {
     }
 
     private static Optional<CheckView> voters(ClusterFixture cluster) {
-        return ClusterChecks.voters(cluster.cluster(), Optional.empty(), ClusterFixture.SPELLING);
+        return ClusterChecks.voters(cluster.findings(), Optional.empty(), ClusterFixture.SPELLING);
     }
 
     @Test

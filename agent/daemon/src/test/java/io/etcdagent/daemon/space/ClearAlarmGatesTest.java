@@ -48,7 +48,11 @@ final class ClearAlarmGatesTest {
     }
 
     private static List<String> failedGates(ClusterFixture fixture) {
-        return Gate.failed(ClearAlarmGates.check(fixture.cluster(), new LockState.Free(), new RecordState.None()))
+        return Gate.failed(ClearAlarmGates.check(
+                        fixture.cluster(),
+                        fixture.findings().lostFiles(),
+                        new LockState.Free(),
+                        new RecordState.None()))
                 .stream()
                 .map(GateView::name)
                 .toList();

@@ -7,6 +7,8 @@ import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Claim;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
@@ -470,8 +472,27 @@ public final class ClusterFixture {
         return new HealthObservation(cluster(), unit, unitFailure, Instant.EPOCH);
     }
 
+    /** Returns the measurements with the conclusions and the published findings. */
+    public Findings findings() {
+        return findings(cluster());
+    }
+
+    public Findings findings(ClusterView view) {
+        return Findings.of(view)
+                .with(findings.stream().filter(finding -> !isMeasured(finding)).toList());
+    }
+
+    private static boolean isMeasured(Finding finding) {
+        return !finding.isReported() && finding.symptom() != Symptom.CHANGED;
+    }
+
+    public HealthCheck check() {
+        return new HealthCheck(observation(), findings());
+    }
+
     public GateInput stopContext() {
-        return new GateInput(observation(), lock, record, configured, expectedMember, allowOutage, SPELLING);
+        return new GateInput(
+                observation(), findings().lostFiles(), lock, record, configured, expectedMember, allowOutage, SPELLING);
     }
 
     public RecoverGates.RecoverContext recoverContext() {
@@ -495,7 +516,8 @@ public final class ClusterFixture {
                 .clusterMismatch(clusterMismatch)
                 .dataLoss(new DataLoss(rolledBack, rollbackClaims, lostWrites, Optional.empty(), List.of()))
                 .otherClusters(otherClusters)
-                .findings(findings)
+                .ownFindings(
+                        findings.stream().filter(ClusterFixture::isMeasured).toList())
                 .absences(absent)
                 .bootstrapping(bootstrapping)
                 .build();

@@ -84,7 +84,8 @@ public final class SimulatedAgent {
                 newBackupHooks(),
                 new BackupNotes(host.disk().path(SimulatedDisk.STATE_DIRECTORY)),
                 new LatestBackupTracker(cluster.coordinationClient(), cluster.sharedState(), host.name(), KEYS, time),
-                cluster::latestView);
+                cluster::latestView,
+                cluster.health()::lostFiles);
     }
 
     public SimulatedTime time() {
@@ -110,8 +111,6 @@ public final class SimulatedAgent {
 
     Assessment assess() {
         return agent.assessor()
-                .assess(
-                        agent.cluster().health().refreshOrUnknown(),
-                        operations().intent());
+                .assess(agent.cluster().health().checkOrUnknown(), operations().intent());
     }
 }

@@ -6,7 +6,8 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor;
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
@@ -65,10 +66,10 @@ public final class AgentMetrics {
         Rollouts rollouts = reports.rollouts();
         PrometheusText page = new PrometheusText();
         page.put("etcd_agent_build_info", 1, version);
-        HealthObservation observation = health.latest();
-        page.put("etcd_agent_health_age_seconds", health.age(observation));
+        HealthCheck check = health.latestCheck();
+        page.put("etcd_agent_health_age_seconds", health.age(check.observation()));
         if (health.hasChecked()) {
-            writeHealth(page, observation, reports.of(observation));
+            writeHealth(page, check.findings(), reports.of(check));
         } else {
             page.put("etcd_agent_health_stale", true);
         }
@@ -84,7 +85,7 @@ public final class AgentMetrics {
         return page.text();
     }
 
-    static void writeHealth(PrometheusText page, HealthObservation observation, HealthReport report) {
+    static void writeHealth(PrometheusText page, Findings findings, HealthReport report) {
         page.put("etcd_agent_health_stale", report.node().stale());
         for (Verdict verdict : Verdict.values()) {
             page.put("etcd_agent_cluster_verdict", report.cluster().verdict() == verdict, verdict.wireName());
@@ -110,8 +111,8 @@ public final class AgentMetrics {
                 page.put("etcd_agent_restart_pending", check.state() != CheckState.OK);
             }
         }
-        ClusterView cluster = observation.cluster();
-        cluster.members().ifPresent(list -> writeMembers(page, list, cluster));
+        ClusterView cluster = findings.view();
+        cluster.members().ifPresent(list -> writeMembers(page, list, findings));
         for (Alarm alarm : cluster.alarms()) {
             String id = alarm.member().hex();
             page.put("etcd_agent_alarm", 1, memberName(cluster, alarm.member()), id, alarm.kind());
@@ -119,19 +120,20 @@ public final class AgentMetrics {
     }
 
     /** Writes only the members on the latest member list, so that removed members are no longer exported. */
-    private static void writeMembers(PrometheusText page, MemberList list, ClusterView cluster) {
+    private static void writeMembers(PrometheusText page, MemberList list, Findings findings) {
+        ClusterView cluster = findings.view();
         String clusterId = list.clusterId().hex();
         cluster.localId()
                 .ifPresent(local ->
                         page.put("etcd_agent_node_info", 1, clusterId, memberName(cluster, local), local.hex()));
         page.put(
                 "etcd_agent_cluster_failure_tolerance_members",
-                cluster.failureTolerance().members());
+                findings.failureTolerance().members());
         Map<Member, MemberStatus> statuses = cluster.statusByMember();
         for (Member member : list.members()) {
             String name = member.name();
             String id = member.id().hex();
-            page.put("etcd_agent_member_rolled_back", cluster.isReportedAsRolledBack(member), name, id);
+            page.put("etcd_agent_member_rolled_back", findings.isRolledBack(member), name, id);
             Optional.ofNullable(statuses.get(member))
                     .ifPresent(status -> writeMemberStatus(page, status, cluster.maxCommitIndex(), name, id));
         }

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
@@ -19,7 +20,7 @@ import java.util.Optional;
 /**
  * The state of this host and its cluster. A value may be unknown, but never contradicts the evidence.
  *
- * @param cluster the cluster that this agent knows
+ * @param findings the cluster that this agent knows, and what is wrong with it
  * @param target the cluster that this host should be in: the successor once it has been observed, or else {@code
  *     cluster}. The membership, the data and the unique writes are relative to it
  * @param member this host's entry in the member list of {@code target}
@@ -39,7 +40,7 @@ import java.util.Optional;
  */
 public record Assessment(
         Host host,
-        ClusterView cluster,
+        Findings findings,
         ClusterView target,
         Optional<Member> member,
         Membership membership,
@@ -174,6 +175,15 @@ public record Assessment(
             /** etcd works despite the fault. */
             MINOR
         }
+    }
+
+    public ClusterView cluster() {
+        return findings.view();
+    }
+
+    /** Returns what is wrong with the target cluster. Of a successor, this agent has only its own measurements. */
+    public Findings targetFindings() {
+        return target.equals(cluster()) ? findings : Findings.of(target);
     }
 
     /** Returns whether this host provably cannot be a member with the data that it has. */

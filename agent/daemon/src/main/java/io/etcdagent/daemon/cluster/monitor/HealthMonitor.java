@@ -2,8 +2,10 @@ package io.etcdagent.daemon.cluster.monitor;
 
 import io.etcdagent.daemon.cluster.probe.ClusterProbe;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -68,7 +70,7 @@ public final class HealthMonitor implements AutoCloseable {
          * @param probed the state of the unit, and the responses of the members after it was read
          * @param onDemand whether a caller is waiting for this check
          */
-        HealthObservation complete(HealthObservation probed, boolean onDemand) throws InterruptedException;
+        HealthCheck complete(HealthObservation probed, boolean onDemand) throws InterruptedException;
     }
 
     /** Receives the unit's state before the members are probed. Called only on the monitor thread. */
@@ -126,9 +128,9 @@ public final class HealthMonitor implements AutoCloseable {
     private boolean closed;
     private final List<Waiter> waiters = new ArrayList<>();
 
-    private volatile Check check = (probed, onDemand) -> probed;
+    private volatile Check check = (probed, onDemand) -> HealthCheck.of(probed);
     private volatile UnitListener unitListener = (state, onDemand) -> {};
-    private volatile HealthObservation latest;
+    private volatile HealthCheck latest;
     private volatile HealthObservation latestFull;
     private final AtomicBoolean fullCheckRequested = new AtomicBoolean();
 
@@ -149,8 +151,8 @@ public final class HealthMonitor implements AutoCloseable {
         this.interval = interval;
         this.time = time;
         this.loop = new Loop("health", this::runCheck, time);
-        this.latest = unknownObservation("the first health check has not completed yet");
-        this.latestFull = latest;
+        this.latest = unknownCheck("the first health check has not completed yet");
+        this.latestFull = latest.observation();
         this.busyUntil = time.after(Duration.ZERO);
     }
 
@@ -170,9 +172,19 @@ public final class HealthMonitor implements AutoCloseable {
         loop.wake();
     }
 
-    /** Returns the result of the last check, regardless of its age. */
+    /** Returns the measurements of the last check, regardless of its age. */
     public HealthObservation latest() {
+        return latest.observation();
+    }
+
+    /** Like {@link #latest}, with the conclusions and the other agents' findings. */
+    public HealthCheck latestCheck() {
         return latest;
+    }
+
+    /** Returns the members whose agents said at the last check that they could not start again. */
+    public LostFiles lostFiles() {
+        return latest.findings().lostFiles();
     }
 
     /** Returns the result of the last full check. Routine checks may have queried only the members' statuses. */
@@ -196,7 +208,7 @@ public final class HealthMonitor implements AutoCloseable {
      * @throws HealthCheckException if the check fails or times out
      */
     public HealthObservation refresh(Duration timeout) throws HealthCheckException, InterruptedException {
-        return awaitNext(Purpose.DECISION, timeout);
+        return awaitNext(Purpose.DECISION, timeout).observation();
     }
 
     /**
@@ -205,28 +217,32 @@ public final class HealthMonitor implements AutoCloseable {
      * @throws HealthCheckException if the check fails or times out
      */
     public HealthObservation refreshForDisplay(Duration timeout) throws HealthCheckException, InterruptedException {
-        return awaitNext(Purpose.DISPLAY, timeout);
+        return awaitNext(Purpose.DISPLAY, timeout).observation();
     }
 
     /** Like {@link #refresh}, but on failure returns an empty observation, which fails every gate. */
     public HealthObservation refreshOrUnknown() {
+        return checkOrUnknown().observation();
+    }
+
+    /** Like {@link #refreshOrUnknown}, with the conclusions and the other agents' findings. */
+    public HealthCheck checkOrUnknown() {
         try {
-            return refresh(REFRESH_TIMEOUT);
+            return awaitNext(Purpose.DECISION, REFRESH_TIMEOUT);
         } catch (HealthCheckException e) {
             log.warn("{}", e.getMessage());
-            return unknownObservation(String.valueOf(e.getMessage()));
+            return unknownCheck(String.valueOf(e.getMessage()));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            return unknownObservation("the agent is shutting down");
+            return unknownCheck("the agent is shutting down");
         }
     }
 
-    private HealthObservation unknownObservation(String reason) {
-        return HealthObservation.unknown(time.now(), time.nanos(), reason);
+    private HealthCheck unknownCheck(String reason) {
+        return HealthCheck.of(HealthObservation.unknown(time.now(), time.nanos(), reason));
     }
 
-    private HealthObservation awaitNext(Purpose purpose, Duration timeout)
-            throws HealthCheckException, InterruptedException {
+    private HealthCheck awaitNext(Purpose purpose, Duration timeout) throws HealthCheckException, InterruptedException {
         Deadline deadline = time.after(timeout);
         Waiter waiter = new Waiter(purpose, time.signal());
         long sequence;
@@ -284,9 +300,9 @@ public final class HealthMonitor implements AutoCloseable {
 
     private Duration runCheck() throws InterruptedException {
         try {
-            HealthObservation observation = observe(beginCheck());
+            HealthCheck result = observe(beginCheck());
             updateAndNotify(() -> {
-                latest = observation;
+                latest = result;
                 lastSucceeded = lastStarted;
             });
         } catch (RuntimeException e) {
@@ -314,7 +330,7 @@ public final class HealthMonitor implements AutoCloseable {
         snapshot.forEach(waiter -> waiter.checkFinished().raise());
     }
 
-    private HealthObservation observe(Purpose purpose) throws InterruptedException {
+    private HealthCheck observe(Purpose purpose) throws InterruptedException {
         boolean forDecision = purpose == Purpose.DECISION;
         boolean onDemand = purpose != Purpose.ROUTINE;
         UnitStatus cached = forDecision ? null : lastUnitStatus;
@@ -332,14 +348,17 @@ public final class HealthMonitor implements AutoCloseable {
         if (view.maxCommitIndex() - latestFull.cluster().maxCommitIndex() >= HighWaterMarks.MIN_PUBLISH_DELTA) {
             busyUntil = time.after(interval.multipliedBy(BUSY_INTERVALS));
         }
-        HealthObservation observation = check.complete(toObservation(unitStatus, view), onDemand);
+        HealthCheck result = check.complete(toObservation(unitStatus, view), onDemand);
 
         if (routineView.isEmpty()) {
-            latestFull = observation;
+            latestFull = result.observation();
         }
         boolean localResponded = view.localStatus().isPresent();
         // If etcd did not respond, its process may be shutting down, so query systemd again.
-        return queryUnit || localResponded ? observation : toObservation(readUnitStatus(), observation.cluster());
+        return queryUnit || localResponded
+                ? result
+                : new HealthCheck(
+                        toObservation(readUnitStatus(), result.cluster()), result.findings(), result.hostDegraded());
     }
 
     private boolean isFullCheckDue() {

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.HostContext;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Symptom;
@@ -19,7 +20,6 @@ import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.stream.Stream;
 
 /**
  * Checks that the local member serves the URLs that the member list has for it. The agent's own endpoint does not show
@@ -36,7 +36,8 @@ public final class OwnAddresses {
     private final PeerDialer dialer;
 
     private List<Object> circumstances = List.of();
-    private List<Finding> findings = List.of();
+    private Optional<Finding> clientUrls = Optional.empty();
+    private Optional<Finding> peerUrls = Optional.empty();
     private Deadline expiry;
 
     public OwnAddresses(HostContext host, PeerDialer dialer) {
@@ -45,9 +46,15 @@ public final class OwnAddresses {
         this.expiry = host.time().after(Duration.ZERO);
     }
 
-    /** Returns the view with the findings. It must already have those of the other agents. */
-    public ClusterView apply(HealthObservation observation) {
+    /**
+     * Returns all findings so far. The peer URLs are a measurement. The client URLs are a conclusion, because only another
+     * host can try an address behind NAT.
+     *
+     * @param reported the findings of the other agents
+     */
+    public Findings apply(HealthObservation observation, List<Finding> reported) {
         ClusterView view = observation.cluster();
+        Findings known = Findings.of(view).with(reported);
         Member local = view.localMember().orElse(null);
         EtcdSettings config = host.settings()
                 .current()
@@ -60,26 +67,24 @@ public final class OwnAddresses {
                 || config == null
                 || running == null
                 || view.clusterMismatch().isPresent()) {
-            return view;
+            return known;
         }
-        List<Object> current =
-                List.of(local, running.mainPid(), view.isServing(local), view.quorum(), isRefusingOthers(local, view));
+        boolean refusing = isRefusingOthers(local, known);
+        List<Object> current = List.of(local, running.mainPid(), view.isServing(local), view.quorum(), refusing);
         if (!current.equals(circumstances) || expiry.isExpired()) {
             circumstances = current;
             expiry = host.time().after(MAX_AGE);
-            findings = Stream.concat(
-                            checkClientUrls(local, config, view).stream(), checkPeerUrls(local, config, view).stream())
-                    .toList();
+            clientUrls = checkClientUrls(local, config, view, refusing);
+            peerUrls = checkPeerUrls(local, config, view);
         }
-        return view.withFindings(findings);
+        return Findings.of(view.withFindings(peerUrls.stream().toList()))
+                .with(reported)
+                .with(clientUrls.stream().toList());
     }
 
-    /**
-     * Returns whether a finding says that the local client port refuses connections. Only another host can try an
-     * address behind NAT. Its report can be forged, but no gate reads the result.
-     */
-    private static boolean isRefusingOthers(Member local, ClusterView view) {
-        return view.findings().stream()
+    /** Returns whether a finding says that the local client port refuses connections. */
+    private static boolean isRefusingOthers(Member local, Findings findings) {
+        return findings.stream()
                 .anyMatch(finding -> finding.symptom() == Symptom.REFUSED
                         && finding.isAboutClientPort()
                         && finding.peers().contains(local.id()));
@@ -89,7 +94,7 @@ public final class OwnAddresses {
      * Returns a finding if none of the local member's advertised client URLs is usable. A member publishes its client
      * URLs once it serves. One that works is enough, because clients try them all.
      */
-    private Optional<Finding> checkClientUrls(Member local, EtcdSettings config, ClusterView view) {
+    private Optional<Finding> checkClientUrls(Member local, EtcdSettings config, ClusterView view, boolean refusing) {
         if (!view.isServing(local) || local.clientUrls().isEmpty()) {
             return Optional.empty();
         }
@@ -104,12 +109,12 @@ public final class OwnAddresses {
         return urls.stream()
                         .allMatch(url -> UrlHost.port(url) >= 0
                                 && !config.listensOn("listen-client-urls", url)
-                                && fails(url, local, view))
+                                && fails(url, local, refusing))
                 ? Optional.of(finding(Symptom.CLIENT_URL_MISMATCH, local, urls.get(0)))
                 : Optional.empty();
     }
 
-    private boolean fails(URI url, Member local, ClusterView view) {
+    private boolean fails(URI url, Member local, boolean refusing) {
         try {
             return !host.connections()
                     .get(url)
@@ -118,7 +123,7 @@ public final class OwnAddresses {
                     .equals(local.id());
         } catch (EtcdException e) {
             return e.kind() != EtcdException.Kind.PERMISSION_DENIED
-                    && (host.network().isSameForAllHosts(url) || isRefusingOthers(local, view));
+                    && (host.network().isSameForAllHosts(url) || refusing);
         }
     }
 

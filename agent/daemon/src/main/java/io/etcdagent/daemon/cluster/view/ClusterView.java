@@ -11,7 +11,6 @@ import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.tls.TlsFailure;
 import io.etcdagent.protocol.DiagnosisId;
-import io.etcdagent.protocol.FailureTolerance;
 import io.soabase.recordbuilder.core.RecordBuilder;
 import java.net.URI;
 import java.nio.file.Path;
@@ -26,7 +25,8 @@ import java.util.function.Consumer;
 import java.util.stream.Stream;
 
 /**
- * A snapshot of the cluster, obtained by querying all members directly.
+ * What this agent has measured of the cluster, by querying all members directly. Gates decide on this. What the agent has
+ * concluded from it, and what the other agents have published, is in {@link Findings}.
  *
  * @param members the latest known member list, which always belongs to the cached cluster if a cluster is cached
  * @param listAge the time since a quorum last confirmed the list. Zero if it was confirmed during this probe, or if all
@@ -45,7 +45,7 @@ import java.util.stream.Stream;
  * @param clusterMismatch present if the local endpoint is served by a different cluster, whose responses are discarded
  * @param marks the log positions that the members are known to have reached
  * @param otherClusters other clusters that are live at the addresses of current or former members
- * @param findings what this and the other agents have found wrong with the members, in the order of their {@link Rank}
+ * @param ownFindings what this agent has measured to be wrong with the members, in the order of their {@link Rank}
  * @param absences the members whose host may be permanently lost, with the time since they were last known to be alive
  * @param missingInitialPeers without a member list, the names in initial-cluster whose peer port is not open, provided
  *     that the others are no quorum
@@ -76,7 +76,7 @@ public record ClusterView(
         DataLoss dataLoss,
         Marks marks,
         List<OtherCluster> otherClusters,
-        List<Finding> findings,
+        List<Finding> ownFindings,
         Map<MemberId, Duration> absences,
         List<String> missingInitialPeers,
         boolean bootstrapping) {
@@ -88,8 +88,11 @@ public record ClusterView(
      */
     public static final long MAX_LAG = 1000;
 
-    private static final Set<Symptom> SLOWNESS =
-            Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK, Symptom.PACKET_LOSS);
+    public ClusterView {
+        if (ownFindings.stream().anyMatch(Finding::isReported)) {
+            throw new IllegalArgumentException("Another agent's finding is no measurement");
+        }
+    }
 
     /** Returns a builder for a view that is initially empty. */
     public static ClusterViewBuilder builder() {
@@ -103,7 +106,7 @@ public record ClusterView(
                 .dataLoss(DataLoss.NONE)
                 .marks(Marks.NONE)
                 .otherClusters(List.of())
-                .findings(List.of())
+                .ownFindings(List.of())
                 .absences(Map.of())
                 .missingInitialPeers(List.of());
     }
@@ -309,16 +312,6 @@ public record ClusterView(
                 .max(Long::compare);
     }
 
-    /**
-     * Returns whether the member is reported as rolled back: by the rollback detector, or by a finding of any agent. A
-     * finding also covers a member that has not been started since, or whose only sign is etcd's panic. It may be
-     * forged, so gates use {@link #rolledBackMembers} instead.
-     */
-    public boolean isReportedAsRolledBack(Member member) {
-        return rolledBackMembers().containsKey(member.id())
-                || findingsAbout(member).stream().anyMatch(finding -> finding.id() == DiagnosisId.ROLLED_BACK);
-    }
-
     /** Returns the members that etcd has started with a rolled-back log. See {@link DataLoss#members}. */
     public Map<MemberId, String> rolledBackMembers() {
         return dataLoss.members();
@@ -330,13 +323,13 @@ public record ClusterView(
 
     public ClusterView withFindings(List<Finding> additional) {
         List<Finding> all =
-                Stream.concat(findings.stream(), additional.stream()).toList();
-        return additional.isEmpty() ? this : with(copy -> copy.findings(all));
+                Stream.concat(ownFindings.stream(), additional.stream()).toList();
+        return additional.isEmpty() ? this : with(copy -> copy.ownFindings(all));
     }
 
     /** Returns the findings that point to the member. */
-    public List<Finding> findingsAbout(Member member) {
-        return findings.stream()
+    public List<Finding> ownFindingsAbout(Member member) {
+        return ownFindings.stream()
                 .filter(finding -> finding.suspects(this).contains(member.id()))
                 .toList();
     }
@@ -347,122 +340,23 @@ public record ClusterView(
     }
 
     private Stream<Finding> divergences(Member member) {
-        return findings.stream()
+        return ownFindings.stream()
                 .filter(finding -> finding.id() == DiagnosisId.DIVERGED
-                        && !finding.isReported()
                         && finding.suspects(this).contains(member.id()));
-    }
-
-    /**
-     * Returns whether the local member does not serve, keeps exiting, or is to blame for failing connections,
-     * according to any agent. A member that is merely slow is not unwell.
-     */
-    public boolean isLocalMemberUnwell() {
-        Member local = localMember().orElse(null);
-        return local == null
-                || !isServing(local)
-                || findings.stream()
-                        .filter(finding -> !finding.isWarning(this))
-                        .anyMatch(finding -> switch (finding.symptom()) {
-                            case CERTIFICATE_REJECTED -> finding.involves(local.id());
-                            case CRASHING, ETCD_CANNOT_CONNECT, DISCONNECTED ->
-                                finding.suspects(this).contains(local.id());
-                            default ->
-                                finding.is(Symptom.Category.CONNECTION)
-                                        && finding.suspects(this).contains(local.id());
-                        });
-    }
-
-    /** Returns what has changed on this host since its member last worked. */
-    public Optional<Finding> localChange() {
-        return findings.stream()
-                .filter(finding -> finding.symptom() == Symptom.CHANGED && !finding.isReported())
-                .findFirst();
     }
 
     /** Returns whether this agent has seen the member lose contact repeatedly. It may be healthy at the moment. */
     public boolean isFlapping(Member member) {
-        return findingsAbout(member).stream()
-                .anyMatch(finding -> finding.symptom() == Symptom.FLAPPING && !finding.isReported());
+        return ownFindingsAbout(member).stream().anyMatch(finding -> finding.symptom() == Symptom.FLAPPING);
     }
 
     /** Returns whether the member's peer URLs refuse new connections from this host. */
     public boolean refusesPeers(Member member) {
-        return findings.stream()
+        return ownFindings.stream()
                 .anyMatch(finding ->
                         (finding.symptom() == Symptom.REFUSED || finding.symptom() == Symptom.NOT_A_PEER_PORT)
                                 && finding.isLocalPeerFailure()
                                 && finding.peers().contains(member.id()));
-    }
-
-    /**
-     * Returns what slows down the leader, provided that all members respond. Every write waits for the leader, so that
-     * explains the reads that time out, and even what looks like a lost quorum.
-     */
-    public Optional<Finding> slowLeader() {
-        return findings.stream().filter(this::slowsLeader).findFirst();
-    }
-
-    boolean slowsLeader(Finding finding) {
-        return SLOWNESS.contains(finding.symptom())
-                && observations.stream().allMatch(member -> member.status().isPresent())
-                && finding.suspects(this).stream()
-                        .anyMatch(
-                                id -> status(id).filter(MemberStatus::isLeader).isPresent());
-    }
-
-    /** Returns the finding that says why there is no quorum, although enough voters run. */
-    public Optional<Finding> quorumLossCause() {
-        if (waitsForOthers()
-                || localMember()
-                        .filter(local -> liveness(local) == Liveness.ALIVE)
-                        .isEmpty()) {
-            return Optional.empty();
-        }
-        // Neither a voter that is down nor one with other data keeps the running ones from electing a leader.
-        return findings.stream()
-                .filter(finding -> finding.symptom() != Symptom.DOWN && finding.id() != DiagnosisId.DIVERGED)
-                .filter(finding -> finding.rank(this).harm() == Rank.Harm.OUTAGE)
-                .findFirst();
-    }
-
-    /** Returns why the local member does not serve, or would not, because of its host or the network. */
-    public Optional<Finding> localFault() {
-        return findings.stream()
-                .filter(finding -> !finding.isReported() && isLocalFault(finding))
-                .findFirst();
-    }
-
-    private boolean isLocalFault(Finding finding) {
-        boolean suspected = localId.filter(finding.suspects(this)::contains).isPresent();
-        return switch (finding.symptom()) {
-            case FROZEN, DISK_HUNG, ETCD_CANNOT_CONNECT -> suspected;
-            case DISCONNECTED ->
-                localMember()
-                        .filter(local -> finding.explainsOutageOf(local, this))
-                        .isPresent();
-            case PEER_URL_MISMATCH -> suspected && !waitsForOthers();
-            // No amount of resources makes up for members that are down.
-            case OPEN_FILES, SLOW_DISK, CPU_STARVED, OVERLOADED -> suspected && quorum() != Quorum.LOST;
-            // A single peer may just have moved, in which case it connects to this member instead.
-            case REFUSED, NOT_A_PEER_PORT -> suspected && finding.isOutboundFailure();
-            default ->
-                finding.isOutboundFailure()
-                        ? suspected || isNeeded(finding.peers())
-                        : suspected && finding.source().clientPort();
-        };
-    }
-
-    /** Returns whether the member's agent says that etcd could not start again from its files. That can be forged. */
-    public boolean hasLostItsFiles(Member member) {
-        return findLossOfFiles(member).isPresent();
-    }
-
-    public Optional<Finding> findLossOfFiles(Member member) {
-        return findings.stream()
-                .filter(finding ->
-                        finding.symptom().isLossOfFiles() && finding.member().equals(member.id()))
-                .findFirst();
     }
 
     /** Returns whether too few of the other voters are known to run for the local member to get a quorum. */
@@ -473,13 +367,6 @@ public record ClusterView(
                                         .count()
                                 < list.quorum())
                         .isPresent();
-    }
-
-    /** Returns whether the local member could not serve without a connection to these peers. */
-    private boolean isNeeded(List<MemberId> peers) {
-        MemberList list = members.orElseThrow();
-        return list.voters().size() - peers.size() < list.quorum()
-                || statuses().anyMatch(status -> status.isLeader() && peers.contains(status.memberId()));
     }
 
     /** Returns whether at least two clusters accept writes. */
@@ -631,25 +518,6 @@ public record ClusterView(
         return servingVoters().stream()
                 .flatMap(voter -> endpoint(voter.id()).stream())
                 .toList();
-    }
-
-    public FailureTolerance failureTolerance() {
-        return RemainingQuorum.of(this).failureTolerance();
-    }
-
-    /** Returns whether the member has no problem of its own, and is expected to reconnect and to survive a restart. */
-    boolean isReliable(Member member) {
-        return problems(member).isEmpty()
-                && findingsAbout(member).stream()
-                        .noneMatch(finding -> isUnreliable(finding) && !finding.isWarning(this));
-    }
-
-    private static boolean isUnreliable(Finding finding) {
-        return finding.is(Symptom.Category.CONNECTION)
-                || finding.is(Symptom.Category.FAULT)
-                || finding.symptom().isLossOfFiles()
-                || finding.symptom() == Symptom.ETCD_CANNOT_CONNECT
-                || finding.symptom() == Symptom.FLAPPING;
     }
 
     /** Returns the local member, or empty if it is unknown or not on the member list. */
@@ -824,19 +692,15 @@ public record ClusterView(
         }));
         return Stream.concat(
                         clientFailures.stream(),
-                        findings.stream().filter(finding -> !finding.source().clientPort()))
+                        ownFindings.stream().filter(finding -> !finding.source().clientPort()))
                 .toList();
     }
 
     /** Completes the findings, and puts them in the order of their {@link Rank}. */
     private ClusterView ranked() {
-        ClusterViewBuilder copy = ClusterViewBuilder.builder(this);
-        ClusterView unranked = copy.findings(allFindings()).build();
-        Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(unranked));
-        List<Finding> ranked = unranked.findings().stream()
-                .sorted(byRank.thenComparing(Finding::symptom))
-                .toList();
-        return copy.findings(ranked).build();
+        return ClusterViewBuilder.builder(this)
+                .ownFindings(Finding.rank(allFindings(), this))
+                .build();
     }
 
     private static final class RankingBuilder extends ClusterViewBuilder {

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.cluster.view;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
@@ -13,6 +14,7 @@ import java.net.URI;
 import java.time.Duration;
 import java.time.temporal.ChronoUnit;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -40,6 +42,9 @@ public record Finding(
         Clues clues) {
 
     private static final Pattern PLACEHOLDER = Pattern.compile("[{](\\w+)[}]");
+
+    private static final Set<Symptom> SLOWNESS =
+            Set.of(Symptom.SLOW_DISK, Symptom.CPU_STARVED, Symptom.SLOW_NETWORK, Symptom.PACKET_LOSS);
 
     /**
      * Where a finding comes from.
@@ -213,7 +218,23 @@ public record Finding(
         };
     }
 
-    /** Returns its rank. The view's findings may still be unsorted. */
+    /** Returns the findings in the order of their {@link Rank}. */
+    static List<Finding> rank(List<Finding> findings, ClusterView view) {
+        Comparator<Finding> byRank = Comparator.comparing(finding -> finding.rank(view));
+        return findings.stream().sorted(byRank.thenComparing(Finding::symptom)).toList();
+    }
+
+    /** Returns whether this slows down the leader of a cluster whose members all respond. */
+    boolean slowsLeader(ClusterView view) {
+        return SLOWNESS.contains(symptom)
+                && view.observations().stream()
+                        .allMatch(observed -> observed.status().isPresent())
+                && suspects(view).stream()
+                        .anyMatch(id ->
+                                view.status(id).filter(MemberStatus::isLeader).isPresent());
+    }
+
+    /** Returns its rank, which does not depend on other findings. */
     public Rank rank(ClusterView view) {
         if (is(Symptom.Category.FAULT) || explainsAnyOutage(view)) {
             return Rank.of(id(), Rank.Harm.OUTAGE);
@@ -226,7 +247,7 @@ public record Finding(
         return !view.waitsForOthers()
                 && view.allMembers().stream()
                         .filter(other -> !view.isServing(other))
-                        .anyMatch(other -> explainsOutageOf(other, view) || view.slowsLeader(this));
+                        .anyMatch(other -> explainsOutageOf(other, view) || slowsLeader(view));
     }
 
     /**

@@ -140,8 +140,8 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
 
     /** Returns the findings about the links between the remaining voters. */
     public Stream<Finding> lostLinks() {
-        return cluster.findings().stream()
-                .filter(finding -> finding.symptom() == Symptom.DISCONNECTED && !finding.isReported())
+        return cluster.ownFindings().stream()
+                .filter(finding -> finding.symptom() == Symptom.DISCONNECTED)
                 .filter(link -> remains(link.member()) && link.peers().stream().allMatch(this::remains));
     }
 
@@ -169,16 +169,31 @@ public record RemainingQuorum(ClusterView cluster, List<Member> voters, int requ
 
     /**
      * Returns how many more voters may fail, whichever they are. Counts only the voters that are expected to reconnect and to
-     * survive a restart. No gate uses the result, so the findings of other agents count here too.
+     * survive a restart.
+     *
+     * @param findings what speaks against that. No gate uses the result, so they may be those of other agents
      */
-    public FailureTolerance failureTolerance() {
-        List<Member> reliable = voters.stream().filter(cluster::isReliable).toList();
+    public FailureTolerance failureTolerance(List<Finding> findings) {
+        List<Member> reliable = voters.stream()
+                .filter(voter -> cluster.problems(voter).isEmpty())
+                .filter(voter -> findings.stream().noneMatch(finding -> makesUnreliable(finding, voter)))
+                .toList();
         RemainingQuorum quorum = new RemainingQuorum(cluster, reliable, required).ignoringDataLoss();
         int failures = Math.max(0, reliable.size() - required);
         while (failures > 0 && !quorum.survives(failures, 0)) {
             failures--;
         }
         return new FailureTolerance(failures, voters.size(), reliable.size());
+    }
+
+    private boolean makesUnreliable(Finding finding, Member voter) {
+        return finding.suspects(cluster).contains(voter.id())
+                && !finding.isWarning(cluster)
+                && (finding.is(Symptom.Category.CONNECTION)
+                        || finding.is(Symptom.Category.FAULT)
+                        || finding.symptom().isLossOfFiles()
+                        || finding.symptom() == Symptom.ETCD_CANNOT_CONNECT
+                        || finding.symptom() == Symptom.FLAPPING);
     }
 
     /**

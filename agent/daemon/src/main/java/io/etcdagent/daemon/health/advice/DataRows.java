@@ -87,7 +87,7 @@ final class DataRows extends Rows {
 
     private Plan chooseHistory() {
         Step accept = onTargetHost(Steps.ACCEPT_ROLLBACK);
-        if (isServing() && target.localChange().filter(Finding::movesData).isPresent()) {
+        if (isServing() && findings.localChange().filter(Finding::movesData).isPresent()) {
             // A manual restore also uses a new directory, so only the operator knows which data is wanted.
             return Plan.of(
                     RepairAction.CHOOSE_CLUSTER,

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Rejection;
 import io.etcdagent.daemon.cluster.view.Symptom;
@@ -38,7 +39,8 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /** The steps that remedy a {@link Finding}. Every command comes from here, never from the reporting agent. */
-public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
+public record FindingSteps(
+        Finding finding, Findings findings, ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
 
     /**
      * Returns the steps, most useful first.
@@ -46,8 +48,8 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
      * @param config etcd's settings on this host, if they are readable
      */
     public static List<Step> of(
-            Finding finding, ClusterView cluster, Supervisor supervisor, Optional<LocalMember> config) {
-        return new FindingSteps(finding, cluster, supervisor, config).steps();
+            Finding finding, Findings findings, Supervisor supervisor, Optional<LocalMember> config) {
+        return new FindingSteps(finding, findings, findings.view(), supervisor, config).steps();
     }
 
     /**
@@ -253,7 +255,7 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
      */
     private Optional<List<Step>> addRejectedName() {
         Optional<List<Step>> steps = Optional.empty();
-        for (Finding other : cluster.findings()) {
+        for (Finding other : findings.all()) {
             if (finding.isAboutClientPort()
                     || !finding.peers().contains(other.member())
                     || !(other.detail() instanceof Detail.Rejections rejections)
@@ -339,7 +341,7 @@ public record FindingSteps(Finding finding, ClusterView cluster, Supervisor supe
         return cluster.statusByMember().keySet().stream()
                 .filter(member -> !leader.isEmpty()
                         && !member.learner()
-                        && cluster.findingsAbout(member).stream()
+                        && findings.about(member)
                                 .allMatch(other -> other.symptom().isEvidence()))
                 .filter(member -> !cluster.rolledBackMembers().containsKey(member.id()))
                 .min(Comparator.comparing(member -> !cluster.isServing(member)))

@@ -121,7 +121,14 @@ public final class GatePreview {
 
     private List<GateView> stopGates(boolean allowOutage) {
         GateInput input = new GateInput(
-                observation, FREE_LOCK, record(any -> false), configured, Optional.empty(), allowOutage, spelling);
+                observation,
+                state.findings().lostFiles(),
+                FREE_LOCK,
+                record(any -> false),
+                configured,
+                Optional.empty(),
+                allowOutage,
+                spelling);
         return concat(
                 Gate.check(StopGates.GATES, input, Set.of()),
                 List.of(PeerConnectivityGate.check(input.cluster(), Set.of())));
@@ -196,7 +203,8 @@ public final class GatePreview {
 
     /** Judges the clearing of NOSPACE by this host if its member serves, and otherwise by another one. */
     public List<GateView> clearAlarm() {
-        List<GateView> gates = ClearAlarmGates.check(target, FREE_LOCK, record(any -> false));
+        List<GateView> gates =
+                ClearAlarmGates.check(target, state.targetFindings().lostFiles(), FREE_LOCK, record(any -> false));
         return state.process() == Assessment.ProcessState.SERVING
                 ? refusals(
                         OperationKind.CLEAR_ALARM,

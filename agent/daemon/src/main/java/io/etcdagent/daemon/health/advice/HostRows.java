@@ -67,26 +67,26 @@ final class HostRows extends Rows {
      * stopped member that only needs a start, which does no harm.
      */
     boolean hasLocalFault() {
-        return state.cluster().localFault().isPresent()
+        return state.findings().localFault().isPresent()
                 && state.cluster().successor().isEmpty()
                 && (state.process() == ProcessState.RUNNING || (!isServing() && needsReplacement()));
     }
 
     boolean hasSlowLeader() {
-        return target.slowLeader().isPresent()
+        return findings.slowLeader().isPresent()
                 && !target.observations().stream().allMatch(MemberObservation::isHealthy);
     }
 
     Plan fixLocalFault() {
         // Another agent may have better evidence than this one's failed probe.
-        Finding fault = state.cluster().localFault().orElseThrow();
+        Finding fault = state.findings().localFault().orElseThrow();
         return fix(firstProblem()
                 .filter(first -> first.rank(target).compareTo(fault.rank(target)) < 0 && first.explains(fault, target))
                 .orElse(fault));
     }
 
     Plan fixSlowLeader() {
-        return fix(target.slowLeader().orElseThrow());
+        return fix(findings.slowLeader().orElseThrow());
     }
 
     Plan fixFirstProblem() {
@@ -103,7 +103,7 @@ final class HostRows extends Rows {
     }
 
     Optional<Finding> firstProblem() {
-        return target.findings().stream()
+        return findings.stream()
                 .filter(finding -> finding.symptom() != Symptom.DOWN && !finding.is(Symptom.Category.WARNING))
                 .findFirst();
     }

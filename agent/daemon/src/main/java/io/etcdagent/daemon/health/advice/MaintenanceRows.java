@@ -48,7 +48,8 @@ final class MaintenanceRows extends Rows {
             return Plan.of(RepairAction.WAIT, Steps.AWAIT_OWNER.on(record.host()));
         }
         if (record.state() == MemberState.STOPPED
-                && member.filter(other -> target.isHealthy(other) && !target.hasLostItsFiles(other))
+                && member.filter(other ->
+                                target.isHealthy(other) && !findings.lostFiles().includes(other))
                         .isPresent()) {
             return Plan.of(
                     RepairAction.START,

@@ -105,8 +105,8 @@ final class PeerRows extends Rows {
         List<Member> lost = unhealthyOthers().stream()
                 .filter(member ->
                         isAbsent(member) || (hasAlarm(Alarm.Type.NOSPACE) && target.liveness(member) != Liveness.ALIVE))
-                .filter(member -> target.findingsAbout(member).stream()
-                        .noneMatch(finding -> finding.symptom() == Symptom.DISCONNECTED))
+                .filter(member ->
+                        findings.about(member).noneMatch(finding -> finding.symptom() == Symptom.DISCONNECTED))
                 .toList();
         if (lost.size() == 1
                 && isServing()

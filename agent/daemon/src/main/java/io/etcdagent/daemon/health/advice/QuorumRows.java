@@ -127,7 +127,7 @@ final class QuorumRows extends Rows {
                     + silent.get(0).peerUrls().get(0)
                     + " leads to this host. If that is intended, start its etcd"));
         }
-        Optional<Finding> cause = target.quorumLossCause();
+        Optional<Finding> cause = findings.quorumLossCause();
         if (cause.isPresent()) {
             Plan fix = fix(cause.get());
             return silent.isEmpty()

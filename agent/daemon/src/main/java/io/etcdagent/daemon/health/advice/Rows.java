@@ -10,6 +10,7 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Alarm;
@@ -39,12 +40,17 @@ abstract class Rows {
     final Assessment state;
     final GatePreview gates;
     final ClusterView target;
+
+    /** What is wrong with {@link #target}. */
+    final Findings findings;
+
     private final Supervisor supervisor;
 
     Rows(Assessment state, GatePreview gates) {
         this.state = state;
         this.gates = gates;
         this.target = state.target();
+        this.findings = state.targetFindings();
         this.supervisor = state.host().node().spelling().supervisor();
     }
 
@@ -74,10 +80,10 @@ abstract class Rows {
      * has a plan of its own, unless it points here.
      */
     Plan fix(Finding symptom) {
-        Finding finding = target.findings().stream()
+        Finding finding = findings.stream()
                 .filter(other ->
                         other.symptom() == Symptom.CHANGED && other.isReported() && symptom.involves(other.member()))
-                .filter(other -> target.localChange().isEmpty() && symptom.action() == RepairAction.NONE)
+                .filter(other -> findings.localChange().isEmpty() && symptom.action() == RepairAction.NONE)
                 .filter(other -> other.couldExplain(symptom))
                 .findFirst()
                 .orElse(symptom);
@@ -87,13 +93,13 @@ abstract class Rows {
         Plan plan = Plan.of(
                 elsewhere ? RepairAction.DIAGNOSE : RepairAction.FIX_MANUALLY,
                 FindingSteps.of(
-                        finding, state.cluster(), supervisor, state.host().config()));
+                        finding, state.findings(), supervisor, state.host().config()));
         return finding.symptom() == Symptom.CHANGED ? plan.suspectingChange() : plan;
     }
 
     /** Returns the first finding in rank that explains why one of the members is unhealthy. */
     Optional<Finding> findCause(List<Member> members) {
-        return target.findings().stream()
+        return findings.stream()
                 .filter(finding -> members.stream().anyMatch(member -> finding.explainsOutageOf(member, target)))
                 .findFirst();
     }

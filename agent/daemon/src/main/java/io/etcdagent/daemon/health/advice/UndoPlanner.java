@@ -52,7 +52,7 @@ final class UndoPlanner extends Rows {
      * @param otherwise the plan for the case that the change was intended
      */
     static Optional<Plan> plan(Assessment state, GatePreview gates, Plan otherwise) {
-        return state.cluster()
+        return state.findings()
                 .localChange()
                 .map(change -> new UndoPlanner(state, gates, change))
                 .filter(UndoPlanner::couldBeCause)
@@ -85,7 +85,7 @@ final class UndoPlanner extends Rows {
         if (state.failure().isPresent()) {
             return change.couldExplain(state.failure().get());
         }
-        return cluster.findings().stream()
+        return state.findings().stream()
                 .filter(finding -> !finding.isWarning(cluster) && finding.involves(change.member()))
                 .limit(1)
                 .allMatch(change::couldExplain);
@@ -149,7 +149,7 @@ final class UndoPlanner extends Rows {
     /** Returns whether etcd may just be starting: only the change speaks against it. A large database loads slowly. */
     private boolean mayBeStarting() {
         return state.failure().isEmpty()
-                && cluster.findings().stream()
+                && state.findings().stream()
                         .allMatch(
                                 finding -> finding.symptom() == Symptom.CHANGED || !finding.involves(change.member()));
     }
@@ -291,7 +291,7 @@ final class UndoPlanner extends Rows {
      */
     private boolean canRestartWithoutGates() {
         boolean broken = !isServing()
-                || cluster.findings().stream()
+                || state.findings().stream()
                         .anyMatch(finding -> finding.symptom().isOwnAddress() && !finding.isReported());
         boolean needed = cluster.quorum() == Quorum.SERVING
                 && RemainingQuorum.of(cluster).without(change.member()).answer() == Answer.NO;

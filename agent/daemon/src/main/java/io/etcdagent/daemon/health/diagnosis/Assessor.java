@@ -69,7 +69,7 @@ final class Assessor {
                         context.rebuildSource(),
                         context.preflight().peerSettings(),
                         context.preflight().pod()),
-                evidence.cluster(),
+                evidence.findings(),
                 context.target(),
                 assessor.member(),
                 membership,

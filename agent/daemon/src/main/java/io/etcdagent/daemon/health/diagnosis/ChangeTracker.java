@@ -4,6 +4,8 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.Detail.Suspicion;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
@@ -100,14 +102,15 @@ public final class ChangeTracker {
     /**
      * Returns a {@link Symptom#CHANGED} finding if the member is unwell and its setup has changed.
      *
-     * @param observation with the unit's state, and the findings of all agents
+     * @param health with the unit's state, and the findings of all agents
      * @param inMaintenance whether an operator has had the agent stop the member
      * @param onDemand whether a caller is waiting, who may just have edited a file
      */
-    public Optional<Finding> check(HealthObservation observation, boolean inMaintenance, boolean onDemand) {
+    public Optional<Finding> check(HealthCheck health, boolean inMaintenance, boolean onDemand) {
+        HealthObservation observation = health.observation();
         ClusterView view = observation.cluster();
         UnitState unit = observation.unit().orElseThrow();
-        boolean unwell = isUnwell(view, unit);
+        boolean unwell = isUnwell(health.findings(), unit);
         boolean stopped = inMaintenance
                 || unit.activeState() == ActiveState.INACTIVE
                 || unit.activeState() == ActiveState.DEACTIVATING;
@@ -137,10 +140,10 @@ public final class ChangeTracker {
      * Returns whether the member fails, is bound to because its start cannot complete, or serves after a loss of
      * writes.
      */
-    public static boolean isUnwell(ClusterView view, UnitState unit) {
-        return view.isLocalMemberUnwell()
+    public static boolean isUnwell(Findings findings, UnitState unit) {
+        return findings.isLocalMemberUnwell()
                 || unit.isAwaitingFork()
-                || view.dataLoss().cluster().isPresent();
+                || findings.view().dataLoss().cluster().isPresent();
     }
 
     private Reading read(Situation situation, Optional<MemberSetup> proven, ClusterView view, UnitState unit) {

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import java.util.List;
@@ -17,6 +18,7 @@ import java.util.Optional;
  */
 public record Context(
         Intent intent,
+        Findings findings,
         ClusterView target,
         UniqueWrites uniqueWrites,
         PreflightReport preflight,

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.steps.Advisor;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -39,24 +40,29 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
     private static final Duration IDLE_INTERVAL = Duration.ofMinutes(5);
 
     /** A health check, with what a diagnosis and its plan depend on as far as that check shows it. */
-    private record Check(HealthObservation observation, Intent intent, List<Object> circumstances) {
+    private record Check(HealthCheck health, Intent intent, List<Object> circumstances) {
+
+        private HealthObservation observation() {
+            return health.observation();
+        }
 
         private boolean needsDiagnosis() {
-            ClusterView view = observation.cluster();
+            ClusterView view = health.cluster();
             return view.localMember().filter(view::isHealthy).isEmpty()
                     && (view.quorum() == Quorum.SERVING || (view.localMember().isPresent() && !isRunning()))
                     && (intent == Intent.NONE || intent == Intent.KEEP_RUNNING || wasStartedInMaintenance())
-                    && !(isRunning() && view.localFault().isPresent());
+                    && !(isRunning() && health.findings().localFault().isPresent());
         }
 
         /** While etcd stays stopped, its disk is left alone, because the operator may be working on it. */
         private boolean wasStartedInMaintenance() {
             return intent.keepsStopped()
-                    && observation.unitMatches(unit -> unit.activeState() != UnitState.ActiveState.INACTIVE);
+                    && observation().unitMatches(unit -> unit.activeState() != UnitState.ActiveState.INACTIVE);
         }
 
         private boolean isRunning() {
-            return observation.unitMatches(unit -> !unit.isDown() && !observation.isInRestartLoop());
+            return observation()
+                    .unitMatches(unit -> !unit.isDown() && !observation().isInRestartLoop());
         }
     }
 
@@ -106,9 +112,9 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
     }
 
     /** Schedules a diagnosis if one is needed. Must be called with the result of each health check. Does not block. */
-    public void onHealthCheck(HealthObservation observation, Intent intent) {
+    public void onHealthCheck(HealthCheck health, Intent intent) {
         Check previous = latestCheck;
-        Check check = toCheck(observation, intent);
+        Check check = toCheck(health, intent);
         latestCheck = check;
         if (check.needsDiagnosis() || (previous != null && previous.needsDiagnosis())) {
             loop.wake();
@@ -119,28 +125,27 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
      * Returns the last diagnosis of the unhealthy local member, if it still holds for a health check. Does not block.
      * Without a quorum it is empty, because a plan may then give up data, and so needs a fresh diagnosis.
      */
-    public Optional<Recommendation> findCurrent(HealthObservation observation, Intent intent) {
-        return findLatest(observation, intent)
-                .filter(found -> observation.cluster().quorum() == Quorum.SERVING);
+    public Optional<Recommendation> findCurrent(HealthCheck health, Intent intent) {
+        return findLatest(health, intent).filter(found -> health.cluster().quorum() == Quorum.SERVING);
     }
 
     /** Like {@link #findCurrent}, but with or without a quorum. Its plan must not be shown. */
-    public Optional<Recommendation> findLatest(HealthObservation observation, Intent intent) {
+    public Optional<Recommendation> findLatest(HealthCheck health, Intent intent) {
         Result result = latestResult;
         if (result == null) {
             return Optional.empty();
         }
-        Check check = toCheck(observation, intent);
+        Check check = toCheck(health, intent);
         return check.needsDiagnosis() && check.circumstances().equals(result.circumstances())
                 ? Optional.of(result.recommendation())
                 : Optional.empty();
     }
 
     /** Plans with the last diagnosis if it still holds, and otherwise without etcd's data and log. Does not block. */
-    public Recommendation recommend(HealthObservation observation, Intent intent, Optional<String> endedOperation) {
-        return findCurrent(observation, intent)
-                .map(diagnosed -> diagnosed.forCheck(observation))
-                .orElseGet(() -> assessor.recommendUnexamined(observation, intent, endedOperation));
+    public Recommendation recommend(HealthCheck health, Intent intent, Optional<String> endedOperation) {
+        return findCurrent(health, intent)
+                .map(diagnosed -> diagnosed.forCheck(health))
+                .orElseGet(() -> assessor.recommendUnexamined(health, intent, endedOperation));
     }
 
     /**
@@ -148,9 +153,9 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
      *
      * @return on timeout, an earlier diagnosis that came too late if it still holds, or else empty. Otherwise the recommendation is for this health check or a later one
      */
-    public Optional<Recommendation> diagnose(HealthObservation observation, Intent intent, Duration timeout)
+    public Optional<Recommendation> diagnose(HealthCheck health, Intent intent, Duration timeout)
             throws InterruptedException {
-        Check check = toCheck(observation, intent);
+        Check check = toCheck(health, intent);
         Time.Signal done = time.signal();
         Request request;
         synchronized (this) {
@@ -165,7 +170,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
             return Optional.ofNullable(request.recommendation)
                     .or(() -> Optional.ofNullable(lateResult)
                             .filter(late -> late.circumstances().equals(check.circumstances()))
-                            .map(late -> late.recommendation().forCheck(observation)));
+                            .map(late -> late.recommendation().forCheck(health)));
         } finally {
             synchronized (this) {
                 request.waiters.remove(done);
@@ -175,13 +180,14 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
 
     @Override
     public List<NextStep> nextSteps(Intent intent, Optional<String> endedOperation) {
-        return recommend(cluster.health().latest(), intent, endedOperation).nextSteps();
+        return recommend(cluster.health().latestCheck(), intent, endedOperation).nextSteps();
     }
 
-    private Check toCheck(HealthObservation observation, Intent intent) {
-        ClusterView view = observation.cluster();
+    private Check toCheck(HealthCheck health, Intent intent) {
+        HealthObservation observation = health.observation();
+        ClusterView view = health.cluster();
         return new Check(
-                observation,
+                health,
                 intent,
                 List.of(
                         intent,
@@ -195,8 +201,9 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
                         view.otherClusters(),
                         view.absences().keySet(),
                         cluster.sharedState().disruption().state().getClass(),
-                        view.localFault().map(Finding::symptom),
-                        view.localChange()
+                        health.findings().localFault().map(Finding::symptom),
+                        health.findings()
+                                .localChange()
                                 .map(change -> List.of(change.clues().items(), change.detail(), change.action()))));
     }
 
@@ -227,7 +234,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
         }
         if (nextDiagnosis.isExpired()) {
             // The member may have come back since that check.
-            Check fresh = toCheck(cluster.health().refreshOrUnknown(), check.intent());
+            Check fresh = toCheck(cluster.health().checkOrUnknown(), check.intent());
             if (fresh.circumstances().equals(scheduledFor)) {
                 run(fresh);
             }
@@ -260,7 +267,7 @@ public final class DiagnosisMonitor implements Advisor, AutoCloseable {
     }
 
     private Recommendation run(Check check) {
-        Recommendation recommendation = assessor.examine(check.observation(), check.intent());
+        Recommendation recommendation = assessor.examine(check.health(), check.intent());
         // A member that is still starting has no cause to publish.
         if (check.circumstances().equals(scheduledFor)
                 && (nextDiagnosis.isExpired() || !check.isRunning() || latestResult != null)) {

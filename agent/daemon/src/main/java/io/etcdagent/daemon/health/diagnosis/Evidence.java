@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.view.ClusterSentences;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.HostIdentity;
 import io.etcdagent.daemon.cluster.view.LastOperation;
@@ -130,6 +131,10 @@ record Evidence(
 
     ClusterView cluster() {
         return observation.cluster();
+    }
+
+    Findings findings() {
+        return context.findings();
     }
 
     HostIdentity identity() {
@@ -444,7 +449,7 @@ record Evidence(
     }
 
     Optional<Finding> connectionFailure() {
-        return cluster().findings().stream()
+        return findings().stream()
                 .filter(finding -> finding.is(Symptom.Category.CONNECTION))
                 .findFirst();
     }

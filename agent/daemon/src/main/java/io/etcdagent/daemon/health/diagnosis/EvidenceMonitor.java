@@ -4,6 +4,8 @@ import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
 import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Quorum;
@@ -56,9 +58,14 @@ public final class EvidenceMonitor implements AutoCloseable {
     /** How long etcd's warnings are ignored after a member has come or gone, because they are about that. */
     private static final Duration SETTLE_TIME = Duration.ofSeconds(3);
 
-    private record Check(HealthObservation observation, Intent intent, boolean onDemand, Time.Signal done) {
+    private record Check(HealthCheck health, Intent intent, boolean onDemand, Time.Signal done) {
+
+        HealthObservation observation() {
+            return health.observation();
+        }
+
         UnitState unit() {
-            return observation.unit().orElseThrow();
+            return observation().unit().orElseThrow();
         }
     }
 
@@ -90,32 +97,31 @@ public final class EvidenceMonitor implements AutoCloseable {
     }
 
     /**
-     * Returns the view with the evidence.
+     * Returns the findings with the evidence.
      *
-     * @param observation with the findings of all agents
+     * @param health with the findings of all agents
      * @param onDemand whether a caller is waiting for this check
      */
-    public ClusterView apply(HealthObservation observation, Intent intent, boolean onDemand)
-            throws InterruptedException {
-        ClusterView view = observation.cluster();
+    public Findings apply(HealthCheck health, Intent intent, boolean onDemand) throws InterruptedException {
+        Findings findings = health.findings();
         // An operation checks many times a second.
-        if (observation.unit().isEmpty() || intent == Intent.OPERATING) {
-            return view;
+        if (health.observation().unit().isEmpty() || intent == Intent.OPERATING) {
+            return findings;
         }
-        Check check = new Check(observation, intent, onDemand, time.signal());
+        Check check = new Check(health, intent, onDemand, time.signal());
         pending.set(Optional.of(check));
         loop.wake();
-        boolean unwell = ChangeTracker.isUnwell(view, check.unit());
+        boolean unwell = ChangeTracker.isUnwell(findings, check.unit());
         if (onDemand || unwell) {
             check.done().await(TIMEOUT);
         }
-        return view.withFindings(Stream.concat(change.filter(finding -> unwell).stream(), warning.stream())
+        return findings.with(Stream.concat(change.filter(finding -> unwell).stream(), warning.stream())
                 .toList());
     }
 
     private Duration poll() {
         pending.getAndSet(Optional.empty()).ifPresent(check -> {
-            change = changes.check(check.observation(), check.intent().keepsStopped(), check.onDemand());
+            change = changes.check(check.health(), check.intent().keepsStopped(), check.onDemand());
             updateWarning(check);
             check.done().raise();
         });
@@ -137,7 +143,9 @@ public final class EvidenceMonitor implements AutoCloseable {
         }
         Duration interval = check.onDemand()
                 ? ON_DEMAND_INTERVAL
-                : warning.isPresent() || view.isLocalMemberUnwell() ? ATTENTIVE_INTERVAL : ROUTINE_INTERVAL;
+                : warning.isPresent() || check.health().findings().isLocalMemberUnwell()
+                        ? ATTENTIVE_INTERVAL
+                        : ROUTINE_INTERVAL;
 
         // Whatever etcd says while it waits for absent members is no news.
         boolean waiting = view.quorum() != Quorum.SERVING && !absent.isEmpty();

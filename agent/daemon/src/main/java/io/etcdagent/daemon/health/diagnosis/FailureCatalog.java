@@ -735,7 +735,7 @@ final class FailureCatalog {
         boolean loading = stage == InvocationLog.Stage.CONFIGURING || stage == InvocationLog.Stage.LOADING_DATA;
         boolean repeats =
                 evidence.quorumWithoutMember().isMet() && evidence.observation().isInRestartLoop();
-        return (loading || repeats) && evidence.cluster().localFault().isEmpty()
+        return (loading || repeats) && evidence.findings().localFault().isEmpty()
                 ? List.of(Step.here(
                         "Raise TimeoutStartSec= in " + evidence.node().unitName() + ", and reload the unit",
                         PendingRestart.RELOAD_UNITS))
@@ -864,7 +864,7 @@ final class FailureCatalog {
     private static List<Step> tlsRemedy(Evidence evidence) {
         return evidence.connectionFailure().stream()
                 .flatMap(finding -> FindingSteps.of(
-                        finding, evidence.cluster(), evidence.node().spelling().supervisor(), evidence.localConfig())
+                        finding, evidence.findings(), evidence.node().spelling().supervisor(), evidence.localConfig())
                         .stream())
                 .map(Step::optional)
                 .toList();

@@ -5,6 +5,7 @@ import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.Rank;
 import io.etcdagent.daemon.cluster.view.Rank.Basis;
 import io.etcdagent.daemon.cluster.view.Rank.Harm;
@@ -127,7 +128,10 @@ final class FailureMatcher {
         Assessment assessment = Assessor.assess(evidence, matches, examined);
         Plan plan = plan(assessment, evidence);
         return new Recommendation(
-                evidence.observation(), assessment, plan, toReport(matches, assessment, plan, evidence));
+                new HealthCheck(evidence.observation(), evidence.findings()),
+                assessment,
+                plan,
+                toReport(matches, assessment, plan, evidence));
     }
 
     private static Plan plan(Assessment assessment, Evidence evidence) {
@@ -188,7 +192,7 @@ final class FailureMatcher {
      */
     private static boolean isSecondary(Match candidate, List<Match> matches, Evidence evidence) {
         if (candidate.failure().id() == DiagnosisId.NO_QUORUM) {
-            return evidence.cluster().quorumLossCause().isPresent();
+            return evidence.findings().quorumLossCause().isPresent();
         }
         if (candidate.failure().retry()) {
             // Its fix precedes every other step.
@@ -218,10 +222,10 @@ final class FailureMatcher {
     private static List<Match> withFindings(List<Match> failures, Evidence evidence) {
         ClusterView cluster = evidence.cluster();
         boolean running = evidence.observation().isEtcdRunning();
-        Optional<Finding> fault = cluster.localFault().filter(finding -> running);
+        Optional<Finding> fault = evidence.findings().localFault().filter(finding -> running);
         List<Match> matches = new ArrayList<>(failures);
         matches.removeIf(match -> fault.isPresent() && match.failure().kind() == Kind.SYMPTOM);
-        for (Finding finding : cluster.findings()) {
+        for (Finding finding : evidence.findings().all()) {
             Rank rank = finding.rank(cluster);
             boolean ownEvidence = finding.symptom().isEvidence() && !finding.isReported();
             // It would speak of deleted files, while the preflight has the cause.

@@ -17,6 +17,7 @@ import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Rejection;
 import io.etcdagent.daemon.cluster.view.RequestFailure;
@@ -58,8 +59,7 @@ import org.slf4j.LoggerFactory;
  * Publishes the first finding about the local member with its evidence, and reads those of the other agents, so that every host can name
  * the cause. A host whose member was removed or has never started publishes its name with it.
  *
- * <p>A published finding is untrusted. It affects verdicts and advice, and can permit nothing. The only gate that reads
- * one refuses a stop beside a member that has lost its files.
+ * <p>A published finding is untrusted. It affects verdicts and advice, and can permit nothing. Gates get only the {@code LostFiles}.
  */
 public final class FindingExchange implements AutoCloseable {
 
@@ -240,7 +240,7 @@ public final class FindingExchange implements AutoCloseable {
     }
 
     /** A health check with this agent's own measurements, and the diagnosis of its unhealthy member. */
-    private record Check(ClusterView view, Optional<Finding> diagnosis) {}
+    private record Check(Findings findings, Optional<Finding> diagnosis) {}
 
     private final SharedState etcd;
     private final Keys keys;
@@ -250,7 +250,8 @@ public final class FindingExchange implements AutoCloseable {
 
     private volatile Map<MemberId, Published> published = Map.of();
     private volatile Deadline publishedExpiry;
-    private volatile Check latestCheck = new Check(ClusterView.builder().build(), Optional.empty());
+    private volatile Check latestCheck =
+            new Check(Findings.of(ClusterView.builder().build()), Optional.empty());
     private volatile boolean idle;
     private volatile Optional<MemberId> publishedAs = Optional.empty();
 
@@ -277,20 +278,21 @@ public final class FindingExchange implements AutoCloseable {
     }
 
     /** Adds the diagnosis of the local member to a finished health check, and has it published. Does not block. */
-    public ClusterView publish(ClusterView view, Optional<Recommendation> diagnosed) {
+    public Findings publish(Findings findings, Optional<Recommendation> diagnosed) {
+        ClusterView view = findings.view();
         Optional<Finding> diagnosis = diagnosed.flatMap(FindingExchange::toFinding);
         boolean changed = !diagnosis.equals(latestCheck.diagnosis());
-        latestCheck = new Check(view, diagnosis);
-        if (changed || (idle && !view.findings().isEmpty())) {
+        latestCheck = new Check(findings, diagnosis);
+        if (changed || (idle && !findings.all().isEmpty())) {
             loop.wake();
         }
-        return view.withFindings(
+        return findings.with(
                 diagnosis.filter(finding -> view.find(finding.member()).isPresent()).stream()
                         .toList());
     }
 
-    /** Adds the other agents' findings to a health check. Does not block. */
-    public ClusterView addReported(ClusterView view) {
+    /** Returns the other agents' findings that fit the measurements. Does not block. */
+    public List<Finding> findReported(ClusterView view) {
         Optional<MemberId> self = publishedAs;
         List<Finding> findings = new ArrayList<>();
         List<Finding> reported = publishedExpiry.isExpired()
@@ -305,7 +307,7 @@ public final class FindingExchange implements AutoCloseable {
                 .filter(finding -> finding.symptom() == Symptom.UNLISTED)
                 .limit(MAX_UNLISTED)
                 .forEach(findings::add);
-        return view.withFindings(findings);
+        return findings;
     }
 
     /** Returns whether a published finding fits this agent's own observations, which are newer and not forgeable. */
@@ -351,12 +353,12 @@ public final class FindingExchange implements AutoCloseable {
     private Duration poll() {
         idle = false;
         Check check = latestCheck;
-        ClusterView view = check.view();
+        ClusterView view = check.findings().view();
         if (view.statuses().allMatch(status -> status.leader().isNone())) {
             return MIN_DURATION;
         }
 
-        List<Finding> measured = view.findings().stream()
+        List<Finding> measured = check.findings().stream()
                 .filter(finding -> finding.source().equals(Finding.Source.LOCAL))
                 .filter(finding -> view.localId().equals(Optional.of(finding.member())))
                 .filter(finding -> !SEEN_BY_ALL.contains(finding.symptom()))

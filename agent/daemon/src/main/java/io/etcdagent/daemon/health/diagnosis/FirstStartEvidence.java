@@ -100,7 +100,7 @@ final class FirstStartEvidence {
                 && cluster.otherClusters().isEmpty()
                 && cluster.clusterMismatch().isEmpty()
                 && cluster.dataLoss().cluster().isEmpty()
-                && cluster.localChange().isEmpty()
+                && evidence.findings().localChange().isEmpty()
                 // A revision takes a log entry, unless it was restored. A restore also lists members that have never
                 // joined.
                 && cluster.statuses().allMatch(status -> status.revision() <= status.raftIndex())

@@ -12,6 +12,8 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruptio
 import io.etcdagent.daemon.cluster.monitor.ClusterAccess;
 import io.etcdagent.daemon.cluster.probe.OtherClusterDetector;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
@@ -35,28 +37,32 @@ public record HostAssessor(
 
     @Override
     public Assessment assess(HealthObservation observation) {
-        return assess(observation, Intent.OPERATING);
+        // An operation decides on this, so it has nothing that another agent has published.
+        Findings findings = Findings.of(observation.cluster())
+                .with(cluster.health().latestCheck().findings().conclusions());
+        return assess(new HealthCheck(observation, findings), Intent.OPERATING);
     }
 
-    public Assessment assess(HealthObservation observation, Intent intent) {
-        return FailureMatcher.assess(collector.collect(observation, readContext(observation, intent)));
+    public Assessment assess(HealthCheck check, Intent intent) {
+        return FailureMatcher.assess(collector.collect(check.observation(), readContext(check, intent)));
     }
 
     /** Like {@link #assess}, but with the plan. */
-    Recommendation examine(HealthObservation observation, Intent intent) {
-        return collector.examine(observation, readContext(observation, intent));
+    Recommendation examine(HealthCheck check, Intent intent) {
+        return collector.examine(check.observation(), readContext(check, intent));
     }
 
-    private Context readContext(HealthObservation observation, Intent intent) {
-        ClusterView view = observation.cluster();
+    private Context readContext(HealthCheck check, Intent intent) {
+        ClusterView view = check.cluster();
         ClusterView target = view.successor()
                 .filter(successor -> !view.isSplit())
                 .map(successor -> otherClusters.preview(successor.members()))
                 .orElse(view);
         return new Context(
                 intent,
+                check.findings(),
                 target,
-                inspector.compare(observation, target),
+                inspector.compare(check.observation(), target),
                 preflight.check(target),
                 view.members().equals(target.members()) ? cachedDisruption() : readDisruption(target),
                 target.servingVoters().stream()
@@ -79,12 +85,14 @@ public record HostAssessor(
     }
 
     /** Plans without reading etcd's data and log. Does not block. See {@code Advisor.nextSteps}. */
-    Recommendation recommendUnexamined(HealthObservation observation, Intent intent, Optional<String> endedOperation) {
+    Recommendation recommendUnexamined(HealthCheck check, Intent intent, Optional<String> endedOperation) {
+        HealthObservation observation = check.observation();
         // That preflight has not judged this host against a successor.
         PreflightReport report =
                 observation.cluster().successor().isPresent() ? PreflightReport.PASSED : latestPreflight.get();
         Context context = new Context(
                 intent,
+                check.findings(),
                 observation.cluster(),
                 UniqueWrites.NONE,
                 report,

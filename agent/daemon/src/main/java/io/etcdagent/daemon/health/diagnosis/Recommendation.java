@@ -2,7 +2,7 @@ package io.etcdagent.daemon.health.diagnosis;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.health.advice.Plan;
 import io.etcdagent.protocol.Action;
@@ -19,7 +19,7 @@ import java.util.Set;
  *
  * @param report has only the matching failures as its reasons, the cause first
  */
-public record Recommendation(HealthObservation observation, Assessment assessment, Plan plan, DiagnosisReport report) {
+public record Recommendation(HealthCheck check, Assessment assessment, Plan plan, DiagnosisReport report) {
 
     /** The diagnoses that are not about the local member. */
     private static final Set<DiagnosisId> NOT_LOCAL = Set.of(
@@ -37,7 +37,7 @@ public record Recommendation(HealthObservation observation, Assessment assessmen
     }
 
     /** Applies this to a later health check that shows the same circumstances. */
-    Recommendation forCheck(HealthObservation later) {
+    Recommendation forCheck(HealthCheck later) {
         return new Recommendation(later, assessment, plan, report);
     }
 

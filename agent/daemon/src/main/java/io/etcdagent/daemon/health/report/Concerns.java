@@ -3,7 +3,8 @@ package io.etcdagent.daemon.health.report;
 import io.etcdagent.daemon.cluster.assessment.Assessment;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.cluster.view.Rank;
 import io.etcdagent.daemon.cluster.view.Rank.Harm;
@@ -71,10 +72,10 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
     }
 
     /** Builds the list. Within a rank, the order is that in which the planner attends to them. */
-    public static Concerns of(HealthObservation observation, NodeIdentity identity, Inputs inputs) {
-        ClusterView view = observation.cluster();
-        ProbeConcerns probes = new ProbeConcerns(observation, identity, inputs);
-        List<Concern> findings = describeFindings(view, inputs);
+    public static Concerns of(HealthCheck health, NodeIdentity identity, Inputs inputs) {
+        ClusterView view = health.cluster();
+        ProbeConcerns probes = new ProbeConcerns(health, identity, inputs);
+        List<Concern> findings = describeFindings(health.findings(), inputs);
         List<Concern> dataLoss = probes.dataLoss();
         List<Concern> quorum = probes.quorum();
         List<Concern> alarms = probes.alarms();
@@ -93,7 +94,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
         List<Concern> all = sort(
                 List.of(dataLoss, quorum, inputs.diagnosis(), alarms, findings, host, members, maintenance, checks));
         List<Concern> warnings = Stream.concat(
-                        view.findings().stream()
+                        health.findings().stream()
                                 .filter(finding -> finding.rank(view).harm() == Harm.NONE)
                                 .map(finding -> describeWarning(finding, view)),
                         Stream.concat(inputs.fromChecks().stream(), aboutMembers.stream())
@@ -102,7 +103,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
                                         check.consequenceIf(all.stream().anyMatch(problem -> covers(problem, check)))))
                 .toList();
         Concerns concerns = new Concerns(
-                addWarnings(all, warnings, view, inputs.suspectsChange()),
+                addWarnings(all, warnings, health.findings(), inputs.suspectsChange()),
                 sort(List.of(dataLoss, quorum, alarms, findings, members, maintenance)),
                 sort(List.of(dataLoss, ownFindings, host, checks)));
         return inputs.missingVolume()
@@ -211,10 +212,11 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
     }
 
     /** Describes the findings that do harm. Several agents may have made the same one. */
-    private static List<Concern> describeFindings(ClusterView view, Inputs inputs) {
+    private static List<Concern> describeFindings(Findings findings, Inputs inputs) {
+        ClusterView view = findings.view();
         Map<Finding.Fact, Finding> earlier = new HashMap<>();
         List<Concern> concerns = new ArrayList<>();
-        for (Finding finding : view.findings()) {
+        for (Finding finding : findings.all()) {
             if (finding.rank(view).harm() != Harm.NONE && !earlier.containsKey(finding.fact())) {
                 boolean diagnosed =
                         (finding.symptom() == Symptom.DOWN || finding.symptom().isLossOfFiles())
@@ -255,7 +257,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
 
     /** Appends the warnings, except that what has changed and what etcd says about the first cause join that cause. */
     private static List<Concern> addWarnings(
-            List<Concern> problems, List<Concern> warnings, ClusterView view, boolean suspectsChange) {
+            List<Concern> problems, List<Concern> warnings, Findings findings, boolean suspectsChange) {
         List<Concern> all = new ArrayList<>(problems);
         List<Concern> rest = new ArrayList<>(warnings);
         rest.sort(Comparator.comparing(warning -> !warning.reason().local()));
@@ -265,7 +267,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
         if (!problems.isEmpty()) {
             Concern cause = problems.get(0);
             List<Concern> evidence = rest.stream()
-                    .filter(warning -> supports(warning, cause, view))
+                    .filter(warning -> supports(warning, cause, findings))
                     .toList();
             evidence.stream()
                     .filter(warning -> !warning.has(Symptom.REPEATED_WARNING))
@@ -299,14 +301,15 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
      * Returns whether a warning is about the cause: it is from the unwell member, from a peer that rejects that member,
      * or from the host for which an unstarted member may have been meant.
      */
-    private static boolean supports(Concern warning, Concern cause, ClusterView view) {
+    private static boolean supports(Concern warning, Concern cause, Findings findings) {
         if (warning.has(Symptom.UNLISTED)) {
-            return view.allMembers().stream().anyMatch(member -> cause.isAbout(member) && !member.isStarted());
+            return findings.view().allMembers().stream()
+                    .anyMatch(member -> cause.isAbout(member) && !member.isStarted());
         }
         boolean rejects = warning.has(Symptom.REJECTS_CONNECTIONS);
         if ((rejects || warning.has(Symptom.REPEATED_WARNING))
                 && warning.reason().local()
-                && view.isLocalMemberUnwell()) {
+                && findings.isLocalMemberUnwell()) {
             return true;
         }
         return rejects

@@ -2,6 +2,8 @@ package io.etcdagent.daemon.health.report;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Quorum;
@@ -101,7 +103,8 @@ final class IncidentDetector {
     }
 
     /** Processes a health check, and returns what is wrong. */
-    List<Condition> detect(HealthObservation observation, Concerns concerns) {
+    List<Condition> detect(HealthCheck health, Concerns concerns) {
+        HealthObservation observation = health.observation();
         boolean first = previous == null;
         HealthObservation before = previous == null ? observation : previous;
         previous = observation;
@@ -117,7 +120,7 @@ final class IncidentDetector {
         }
         trackLeader(observation);
 
-        Verdict verdict = Verdicts.cluster(view, concerns).verdict();
+        Verdict verdict = Verdicts.cluster(health.findings(), concerns).verdict();
         List<Concern> causes = concerns.all().stream()
                 .filter(concern -> concern.id() != DiagnosisId.MAINTENANCE)
                 // After a quick restart, only a warning still says why the member was down.
@@ -265,23 +268,25 @@ final class IncidentDetector {
      * Returns the elections that are unplanned unless etcd's log shows a transfer, each once. They are held back for a
      * while, because an operation transfers the leadership before it writes its record.
      */
-    List<Election> takeElections(ClusterView view) {
+    List<Election> takeElections(Findings findings) {
+        ClusterView view = findings.view();
         List<Election> due = elections.stream()
                 .filter(election ->
                         view.observedAtNanos() - election.after().nanos() >= IncidentTracker.RECORD_DELAY.toNanos())
                 .toList();
         elections.removeAll(due);
-        return due.stream().filter(election -> isUnplanned(election, view)).toList();
+        return due.stream().filter(election -> isUnplanned(election, findings)).toList();
     }
 
-    private boolean isUnplanned(Election election, ClusterView view) {
+    private boolean isUnplanned(Election election, Findings findings) {
+        ClusterView view = findings.view();
         Member former = election.before().leader();
         long since = election.before().nanos();
         if (isSince(maintenanceNanos, former, since) || view.find(former.id()).isEmpty()) {
             return false;
         }
         if (isSince(failureNanos, former, since)
-                || view.findingsAbout(former).stream().anyMatch(finding -> finding.id() == DiagnosisId.CRASHED)) {
+                || findings.about(former).anyMatch(finding -> finding.id() == DiagnosisId.CRASHED)) {
             return true;
         }
         // Without pre-vote, a restarted follower can force an election. A third member's log shows no transfer.

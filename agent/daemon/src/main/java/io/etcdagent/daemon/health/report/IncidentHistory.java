@@ -5,7 +5,8 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.coordination.StoredFormat;
 import io.etcdagent.daemon.cluster.view.ClusterView;
-import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.cluster.view.StateFile;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -171,12 +172,11 @@ public final class IncidentHistory implements IncidentLog {
     }
 
     /** Records a health check. Does not block. */
-    public synchronized void onHealthCheck(
-            HealthObservation observation, Concerns concerns, CachedDisruption.State disruption) {
-        ClusterView view = observation.cluster();
+    public synchronized void onHealthCheck(HealthCheck check, Concerns concerns, CachedDisruption.State disruption) {
+        ClusterView view = check.cluster();
         localName =
                 view.localMember().filter(Member::isStarted).map(Member::name).orElse(localName);
-        logIfChanged(view, concerns);
+        logIfChanged(check.findings(), concerns);
         onDisruption(disruption);
         detectPause();
         if (pausedSinceCheck) {
@@ -185,7 +185,7 @@ public final class IncidentHistory implements IncidentLog {
             return;
         }
         Instant probedAt = time.now().minusNanos(time.nanos() - view.observedAtNanos());
-        List<Condition> conditions = detector.detect(observation, concerns);
+        List<Condition> conditions = detector.detect(check, concerns);
         if (restore.isOpen()) {
             detector.forgetLeader();
         }
@@ -193,11 +193,12 @@ public final class IncidentHistory implements IncidentLog {
             saveSoon();
         }
         restore.onHealthCheck(view, conditions.stream().allMatch(Condition::explained));
-        elections.addAll(detector.takeElections(view));
+        elections.addAll(detector.takeElections(check.findings()));
     }
 
     /** Logs the cluster's health unless only its messages have changed, which contain timings. */
-    private void logIfChanged(ClusterView view, Concerns concerns) {
+    private void logIfChanged(Findings findings, Concerns concerns) {
+        ClusterView view = findings.view();
         List<String> subjects = concerns.cluster().stream()
                 .map(concern -> concern.reason().id() + concern.reason().memberIds())
                 .toList();
@@ -205,7 +206,7 @@ public final class IncidentHistory implements IncidentLog {
             return;
         }
         lastLogged = subjects;
-        ClusterHealth health = Verdicts.cluster(view, concerns);
+        ClusterHealth health = Verdicts.cluster(findings, concerns);
         if (health.verdict() == Verdict.HEALTHY) {
             log.info("The cluster is healthy");
         } else {

@@ -3,6 +3,7 @@ package io.etcdagent.daemon.health.report;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Rank.Harm;
@@ -34,9 +35,9 @@ public final class PlannedWork {
      * @param staleAfter how long a cached "no disruption record" remains valid while reads fail
      */
     public static Optional<Concern> describe(
-            CachedDisruption cached, Optional<RolloutView> rollout, ClusterView view, Duration staleAfter) {
+            CachedDisruption cached, Optional<RolloutView> rollout, Findings findings, Duration staleAfter) {
         if (cached.state() instanceof CachedDisruption.State.Present present) {
-            return Optional.of(describe(present.stored().disruption(), rollout, view, describeFailure(cached)));
+            return Optional.of(describe(present.stored().disruption(), rollout, findings, describeFailure(cached)));
         }
         String message;
         if (cached.state() instanceof CachedDisruption.State.Unsupported unsupported) {
@@ -52,7 +53,7 @@ public final class PlannedWork {
                         DiagnosisId.MAINTENANCE,
                         Harm.IMPAIRMENT,
                         Notice.of(message).withDetails(describeFailure(cached)).text())
-                .consequenceIf(view.quorum() != Quorum.SERVING));
+                .consequenceIf(findings.view().quorum() != Quorum.SERVING));
     }
 
     private static List<String> describeFailure(CachedDisruption cached) {
@@ -68,14 +69,15 @@ public final class PlannedWork {
     }
 
     private static Concern describe(
-            Disruption record, Optional<RolloutView> active, ClusterView view, List<String> caveats) {
+            Disruption record, Optional<RolloutView> active, Findings findings, List<String> caveats) {
+        ClusterView view = findings.view();
         MemberId id = MemberId.parse(record.memberId());
         Optional<Member> member = view.find(id);
         Optional<RolloutView> rollout = active.filter(found -> found.state() == RolloutState.RUNNING
                 && found.membersInState(RolloutMemberState.RUNNING).stream()
                         .anyMatch(turn -> turn.id().equals(record.memberId())));
         String context = rollout.map(RolloutView::describeProgress).orElseGet(record::describeOrigin);
-        String state = describeState(record, member, view);
+        String state = describeState(record, member, findings);
         return Concern.of(
                         DiagnosisId.MAINTENANCE,
                         member.stream().allMatch(view::isServing)
@@ -103,13 +105,14 @@ public final class PlannedWork {
     }
 
     /** Says what has become of the member. The record says only what was intended. */
-    private static String describeState(Disruption record, Optional<Member> member, ClusterView view) {
+    private static String describeState(Disruption record, Optional<Member> member, Findings findings) {
         return switch (record.state()) {
             case STOPPED, STOPPED_FOR_COMMAND ->
                 record.findLiveOwnerTask()
                         .map(task -> "is under maintenance while " + record.requestedBy() + " runs " + task)
-                        .orElseGet(() -> describeStop(member, view));
-            case RESTARTING -> member.filter(view::isServing).isPresent() ? "is restarting" : record.describeState();
+                        .orElseGet(() -> describeStop(member, findings));
+            case RESTARTING ->
+                member.filter(findings.view()::isServing).isPresent() ? "is restarting" : record.describeState();
             case IDLE,
                     PREPARING,
                     DEFRAGMENTING,
@@ -126,13 +129,13 @@ public final class PlannedWork {
         };
     }
 
-    private static String describeStop(Optional<Member> member, ClusterView view) {
-        if (member.filter(found -> view.liveness(found) == Liveness.ALIVE).isPresent()) {
+    private static String describeStop(Optional<Member> member, Findings findings) {
+        if (member.filter(found -> findings.view().liveness(found) == Liveness.ALIVE)
+                .isPresent()) {
             return "runs again, but is still marked for maintenance";
         }
-        boolean failed = member.stream()
-                .flatMap(found -> view.findingsAbout(found).stream())
-                .anyMatch(finding -> finding.is(Symptom.Category.FAULT));
+        boolean failed =
+                member.stream().flatMap(findings::about).anyMatch(finding -> finding.is(Symptom.Category.FAULT));
         return failed ? "is still marked for maintenance" : "is stopped for maintenance";
     }
 

@@ -3,6 +3,8 @@ package io.etcdagent.daemon.health.report;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterSentences;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.HostIdentity;
 import io.etcdagent.daemon.cluster.view.Liveness;
@@ -39,12 +41,14 @@ import java.util.stream.Stream;
 final class ProbeConcerns {
     private final HealthObservation observation;
     private final ClusterView view;
+    private final Findings findings;
     private final NodeIdentity node;
     private final Concerns.Inputs inputs;
 
-    ProbeConcerns(HealthObservation observation, NodeIdentity node, Concerns.Inputs inputs) {
-        this.observation = observation;
-        this.view = observation.cluster();
+    ProbeConcerns(HealthCheck health, NodeIdentity node, Concerns.Inputs inputs) {
+        this.observation = health.observation();
+        this.findings = health.findings();
+        this.view = health.cluster();
         this.node = node;
         this.inputs = inputs;
     }
@@ -66,7 +70,7 @@ final class ProbeConcerns {
         return describeQuorum(view).stream()
                 .map(message -> Concern.of(id, Harm.OUTAGE, message)
                         .consequenceIf(view.replacementCluster().isPresent()
-                                || view.quorumLossCause().isPresent()))
+                                || findings.quorumLossCause().isPresent()))
                 .toList();
     }
 
@@ -212,7 +216,7 @@ final class ProbeConcerns {
         }
         // Without a quorum, no read succeeds, and a starting member does not respond.
         boolean expected = inputs.accountsFor(member, view)
-                || view.findings().stream().anyMatch(finding -> finding.explainsOutageOf(member, view))
+                || findings.stream().anyMatch(finding -> finding.explainsOutageOf(member, view))
                 || view.replacementCluster().isPresent()
                 || (view.quorum() == Quorum.UNKNOWN && inputs.isDiagnosed())
                 || view.bootstrapping()
@@ -237,7 +241,7 @@ final class ProbeConcerns {
 
     /** Returns whether a finding says why the member is unhealthy, which makes the failed request a detail. */
     private boolean isExplained(Member member) {
-        return view.findingsAbout(member).stream()
+        return findings.about(member)
                 .anyMatch(finding -> finding.isAboutClientPort()
                         || (finding.is(Symptom.Category.FAULT)
                                 && (finding.id() == DiagnosisId.ROLLED_BACK

@@ -2,6 +2,8 @@ package io.etcdagent.daemon.health.report;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.view.Findings;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.cluster.view.Quorum;
@@ -42,8 +44,8 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
     private static final Duration SLOW_CHECK = Duration.ofSeconds(30);
 
     /** Returns a report with only the verdicts and their reasons. If it is stale, that comes first: the rest may be outdated. */
-    public HealthReport report(HealthObservation observation, Duration age, Concerns concerns, List<Reason> matches) {
-        ClusterView view = observation.cluster();
+    public HealthReport report(HealthCheck health, Duration age, Concerns concerns, List<Reason> matches) {
+        ClusterView view = health.cluster();
         List<Reason> reasons = new ArrayList<>(concerns.toReasons(matches));
         List<String> nodeReasons = new ArrayList<>(messages(concerns.node()));
         if (isStale(view, age)) {
@@ -57,7 +59,11 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
             nodeReasons.add(0, message);
         }
         return new HealthReport(
-                        cluster(view, concerns), members(view), nodeHealth(observation, age, nodeReasons), null, null)
+                        cluster(health.findings(), concerns),
+                        members(health.findings()),
+                        nodeHealth(health.observation(), age, nodeReasons),
+                        null,
+                        null)
                 .withReasons(reasons);
     }
 
@@ -66,17 +72,17 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
      *
      * @param age the age of the observation
      */
-    public MembersView members(HealthObservation observation, Duration age) {
-        ClusterView view = observation.cluster();
+    public MembersView members(HealthCheck health, Duration age) {
+        ClusterView view = health.cluster();
         return new MembersView(
                 view.clusterId().map(ClusterId::hex).orElse(null),
-                members(view),
+                members(health.findings()),
                 view.members().isEmpty() || view.isListUnconfirmed() || isStale(view, age),
                 view.listAge().plus(age).toMillis(),
                 null);
     }
 
-    private boolean isStale(ClusterView view, Duration age) {
+    public boolean isStale(ClusterView view, Duration age) {
         boolean allRespond = view.observations().stream().allMatch(MemberObservation::isHealthy);
         return age.compareTo(allRespond ? staleAfter : staleAfter.plus(SLOW_CHECK)) > 0;
     }
@@ -85,14 +91,15 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
      * Returns the cluster's health. The cluster is available if any voter served a linearizable read, which proves a
      * quorum even if this node can reach only one voter. Any other problem makes it degraded.
      */
-    public static ClusterHealth cluster(ClusterView view, Concerns concerns) {
+    public static ClusterHealth cluster(Findings findings, Concerns concerns) {
+        ClusterView view = findings.view();
         boolean available = view.quorum() == Quorum.SERVING;
         Verdict verdictIfAvailable = concerns.cluster().isEmpty() ? Verdict.HEALTHY : Verdict.DEGRADED;
         return new ClusterHealth(
                 view.clusterId().map(ClusterId::hex).orElse(null),
                 available || view.replacementCluster().isPresent() ? verdictIfAvailable : verdictWithoutResponse(view),
                 messages(concerns.cluster()),
-                available ? view.failureTolerance() : null);
+                available ? findings.failureTolerance() : null);
     }
 
     private static List<String> messages(List<Concern> concerns) {
@@ -114,21 +121,21 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
                 : Verdict.UNAVAILABLE;
     }
 
-    private static List<MemberHealth> members(ClusterView view) {
-        return view.observations().stream()
-                .map(observation -> memberHealth(observation, view))
+    private static List<MemberHealth> members(Findings findings) {
+        return findings.view().observations().stream()
+                .map(observation -> memberHealth(observation, findings))
                 .toList();
     }
 
-    private static MemberHealth memberHealth(MemberObservation observation, ClusterView view) {
+    private static MemberHealth memberHealth(MemberObservation observation, Findings findings) {
         Member member = observation.member();
-        Optional<String> unhealthyReason = view.unhealthyReason(member);
+        Optional<String> unhealthyReason = findings.view().unhealthyReason(member);
         Optional<MemberStatus> status = observation.status();
         return new MemberHealth(
                 member.id().hex(),
                 member.name(),
                 observation.endpoint().map(URI::toString).orElse(null),
-                verdict(observation, view),
+                verdict(observation, findings),
                 status.map(MemberStatus::isLeader).orElse(false),
                 member.learner(),
                 status.map(MemberStatus::raftIndex).orElse(0L),
@@ -139,9 +146,10 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
                 unhealthyReason.orElse(null));
     }
 
-    private static MemberVerdict verdict(MemberObservation observation, ClusterView view) {
+    private static MemberVerdict verdict(MemberObservation observation, Findings findings) {
+        ClusterView view = findings.view();
         Member member = observation.member();
-        if (view.isReportedAsRolledBack(member)) {
+        if (findings.isRolledBack(member)) {
             return MemberVerdict.ROLLED_BACK;
         }
         if (!member.isStarted()) {
@@ -152,9 +160,22 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
                     .anyMatch(other -> observation.endpoint().equals(Optional.of(other.endpoint())));
             return replaced ? MemberVerdict.OTHER_CLUSTER : MemberVerdict.UNREACHABLE;
         }
-        return view.isHealthy(member) && !view.hasLostItsFiles(member)
+        return view.isHealthy(member) && !findings.lostFiles().includes(member)
                 ? MemberVerdict.HEALTHY
                 : MemberVerdict.UNHEALTHY;
+    }
+
+    /** Returns whether a health check would give this host another verdict than healthy. */
+    public boolean isHostUnwell(HealthCheck health) {
+        return health.hostDegraded() || !isAvailable(health.cluster());
+    }
+
+    private static boolean isAvailable(ClusterView view) {
+        return view.clusterMismatch().isEmpty()
+                && view.localMember()
+                        .filter(member -> view.isServing(member)
+                                && !view.rolledBackMembers().containsKey(member.id()))
+                        .isPresent();
     }
 
     private NodeHealth nodeHealth(HealthObservation observation, Duration age, List<String> reasons) {
@@ -163,16 +184,11 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
         Verdict verdictOtherwise = observation.unit().map(UnitState::isActive).orElse(true)
                 ? verdictWithoutResponse(view)
                 : Verdict.UNAVAILABLE;
-        boolean available = view.clusterMismatch().isEmpty()
-                && view.localMember()
-                        .filter(member -> view.isServing(member)
-                                && !view.rolledBackMembers().containsKey(member.id()))
-                        .isPresent();
         return new NodeHealth(
                 view.localId().map(MemberId::hex).orElse(null),
                 view.localMember().map(Member::name).orElse(""),
                 node.host(),
-                available ? verdictIfAvailable : verdictOtherwise,
+                isAvailable(view) ? verdictIfAvailable : verdictOtherwise,
                 reasons,
                 toUnitView(observation.unit()),
                 observation.observedAt().toString(),

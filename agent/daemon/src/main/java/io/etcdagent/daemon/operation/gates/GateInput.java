@@ -3,6 +3,7 @@ package io.etcdagent.daemon.operation.gates;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.host.spelling.Spelling;
@@ -16,12 +17,14 @@ import java.util.function.Function;
  * What the gates of every operation that takes the restart lock are evaluated on.
  *
  * @param observation a fresh observation of the unit and the members
+ * @param lostFiles the only input that is not this agent's own measurement
  * @param configuredMember the local member according to etcd's settings; empty if they are unavailable
  * @param expectedMemberId the member for which the operation was requested; empty outside an operation
  * @param allowOutage whether the operator accepts an outage of a cluster with one or two voters
  */
 public record GateInput(
         HealthObservation observation,
+        LostFiles lostFiles,
         LockState lock,
         RecordState record,
         Optional<ConfiguredMember> configuredMember,

@@ -32,8 +32,9 @@ public final class PeerConnectivityGate {
 
     /** Passes unless a connection fails, or the quorum would depend on a member that keeps losing contact. */
     private static GateResult beforeStop(ClusterView cluster) {
-        Optional<Finding> failure =
-                cluster.findings().stream().filter(Finding::isOutboundFailure).findFirst();
+        Optional<Finding> failure = cluster.ownFindings().stream()
+                .filter(Finding::isOutboundFailure)
+                .findFirst();
         if (failure.isPresent()) {
             return fail(failure.get().describeWithSource(cluster) + " This member might not rejoin after a stop.");
         }
@@ -55,7 +56,7 @@ public final class PeerConnectivityGate {
      */
     public static GateView afterStart(ClusterView cluster, List<MemberId> unreached, Set<GateId> overrides) {
         return cluster.localMember().stream()
-                .flatMap(local -> cluster.findingsAbout(local).stream())
+                .flatMap(local -> cluster.ownFindingsAbout(local).stream())
                 .filter(finding -> finding.isLocalPeerFailure() && !finding.isWarning(cluster))
                 .findFirst()
                 .or(() -> cluster.localId()

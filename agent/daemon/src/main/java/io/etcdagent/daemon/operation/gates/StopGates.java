@@ -17,6 +17,7 @@ import io.etcdagent.daemon.cluster.coordination.InvalidValueScanner;
 import io.etcdagent.daemon.cluster.view.ClusterSentences;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -54,7 +55,9 @@ public final class StopGates {
             hard(GateId.UNIT_STATE, context -> unitState(context.observation(), context.spelling())),
             hard(GateId.CLUSTER_REACHABLE, context -> clusterReachable(context.cluster())),
             hard(GateId.ALL_MEMBERS_STARTED, context -> context.evaluateOthers(StopGates::allMembersStarted)),
-            hard(GateId.OTHERS_HEALTHY, context -> context.evaluateOthers(StopGates::othersReliable)),
+            hard(
+                    GateId.OTHERS_HEALTHY,
+                    context -> context.evaluateOthers(others -> othersReliable(others, context.lostFiles()))),
             hard(
                     GateId.QUORUM_AFTER_STOP,
                     context -> context.evaluateOthers(others -> quorumAfterStop(others, context.allowOutage()))),
@@ -161,7 +164,7 @@ public final class StopGates {
 
     private static Optional<GateResult> checkClientTls(ClusterView cluster) {
         return cluster.isMajorityFailingTls()
-                ? cluster.findings().stream()
+                ? cluster.ownFindings().stream()
                         .filter(finding -> finding.source().clientPort())
                         .findFirst()
                         .map(finding -> fail(finding.describeWithSource(cluster)))
@@ -222,24 +225,21 @@ public final class StopGates {
     }
 
     /**
-     * Passes if the other voters are healthy, and each still has the files to start again. This is the only gate that trusts a
-     * finding of another agent, because only that agent sees its member's files. A forged finding can only refuse a stop. The
-     * files are not checked if the local member has lost its own, or two such members would block each other's replacement.
+     * Passes if the other voters are healthy, and each still has the files to start again. The files are not checked
+     * if the local member has lost its own, or two such members would block each other's replacement.
      */
-    private static GateResult othersReliable(OtherMembers others) {
+    private static GateResult othersReliable(OtherMembers others, LostFiles lost) {
         ClusterView cluster = others.cluster();
         GateResult healthy = othersHealthy(others);
-        List<Member> damaged =
-                others.voters().stream().filter(cluster::hasLostItsFiles).toList();
+        List<Member> damaged = others.voters().stream().filter(lost::includes).toList();
         if (!healthy.passed()
                 || damaged.isEmpty()
-                || others.subject().filter(cluster::hasLostItsFiles).isPresent()) {
+                || others.subject().filter(lost::includes).isPresent()) {
             return healthy;
         }
         return fail(
                 joinSentences(damaged.stream()
-                        .map(member ->
-                                cluster.findLossOfFiles(member).orElseThrow().describe(cluster))
+                        .map(member -> lost.find(member).orElseThrow().describe(cluster))
                         .toList()),
                 GateMessages.askHosts(damaged));
     }

@@ -192,9 +192,8 @@ public final class PreflightMonitor implements AutoCloseable {
     public void onHealthCheck(ClusterView view, Optional<UnitState> unit) {
         setup.onHealthCheck(view, unit);
         Optional<String> isolated = unit.flatMap(UnitState::invocationId)
-                .filter(id -> view.localFault()
-                        .filter(fault -> fault.symptom() == Symptom.ETCD_CANNOT_CONNECT)
-                        .isPresent());
+                .filter(id -> view.ownFindings().stream()
+                        .anyMatch(finding -> finding.symptom() == Symptom.ETCD_CANNOT_CONNECT));
         if (isolated.isPresent() && !isolated.get().equals(isolatedInvocationId)) {
             isolatedInvocationId = isolated.get();
             refresh(time.signal());

@@ -120,7 +120,7 @@ public final class LeaveOperation extends MembershipOperation {
                     run.node().label() + " was removed, but this host cannot be cleaned up: " + e.getMessage());
         }
         Notice notice = Notice.of(run.node().label() + " has left the cluster.")
-                .withDetails(MemberRemoval.describeImpact(remainingCluster, member))
+                .withDetails(MemberRemoval.describeImpact(observer, remainingCluster, member))
                 .withDetail("etcd is stopped and blocked from starting, so it cannot create a new cluster.")
                 .withDetail(
                         "To use this host for a new cluster, first delete the directory " + data.inhibitorPath() + ".")
@@ -145,7 +145,7 @@ public final class LeaveOperation extends MembershipOperation {
         plan.add(run.node().label()
                 + (cluster.find(member).isPresent() ? " would be removed permanently." : " has already been removed."));
         plan.add("etcd would be stopped and blocked from starting, and its data would be moved aside.");
-        plan.addAll(MemberRemoval.describeImpact(cluster, member));
+        plan.addAll(MemberRemoval.describeImpact(observer, cluster, member));
         return plan;
     }
 

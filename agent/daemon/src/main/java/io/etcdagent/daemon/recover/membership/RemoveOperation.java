@@ -68,7 +68,7 @@ public final class RemoveOperation extends MembershipOperation {
             return unconfirmedRemoval();
         }
         Notice notice = Notice.of(label + " was removed from the cluster.")
-                .withDetails(MemberRemoval.describeImpact(remainingCluster.get(), member));
+                .withDetails(MemberRemoval.describeImpact(observer, remainingCluster.get(), member));
         notice = localEtcd.spelling().supervisor() == Supervisor.KUBELET
                 ? notice.withNext(NextStep.manual("To add a member with kubeadm, see " + Guides.KUBEADM)
                         .optional())
@@ -96,7 +96,7 @@ public final class RemoveOperation extends MembershipOperation {
         findRecord(member.id())
                 .ifPresent(stored -> plan.add("Its disruption record would be deleted: "
                         + stored.disruption().describe()));
-        plan.addAll(MemberRemoval.describeImpact(cluster, member.id()));
+        plan.addAll(MemberRemoval.describeImpact(observer, cluster, member.id()));
         return plan;
     }
 

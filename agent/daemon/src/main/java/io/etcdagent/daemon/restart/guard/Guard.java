@@ -134,7 +134,7 @@ public final class Guard {
     }
 
     /** Notes what is new in a health check, and returns the view unchanged. Called only on the monitor's thread. */
-    public ClusterView track(ClusterView cluster, CachedDisruption.State record) {
+    public void track(ClusterView cluster, CachedDisruption.State record) {
         long checkStart = time.nanos() - health.timeSinceProgress().toNanos();
         Map<MemberId, Long> down = new HashMap<>();
         cluster.observations().stream()
@@ -147,7 +147,6 @@ public final class Guard {
                 && present.stored().token() != recordSeen.createRevision()) {
             recordSeen = new FirstSeen(present.stored().token(), time.nanos());
         }
-        return cluster;
     }
 
     /**

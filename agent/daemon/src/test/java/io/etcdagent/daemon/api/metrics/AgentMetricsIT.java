@@ -8,6 +8,7 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.model.Quota;
 import io.etcdagent.daemon.etcd.settings.AutoCompaction;
@@ -57,7 +58,7 @@ class AgentMetricsIT {
         page.put("etcd_agent_health_age_seconds", 1);
         page.put("etcd_agent_measurement_age_seconds", 1);
         page.put("etcd_agent_rollout_unsupported", false);
-        AgentMetrics.writeHealth(page, observation(), report());
+        AgentMetrics.writeHealth(page, Findings.of(observation().cluster()), report());
         AgentMetrics.writeMeasurements(page, measurements(4096));
         AgentMetrics.writeDisruption(page, disruption("2026-11-01T00:00:10Z"));
         AgentMetrics.writePendingWork(page, new PendingWork.None());
@@ -79,7 +80,7 @@ class AgentMetricsIT {
 
     @Test
     void writeHealth_omitsMetricsOfUnreachableMembers() {
-        AgentMetrics.writeHealth(page, observation(), report());
+        AgentMetrics.writeHealth(page, Findings.of(observation().cluster()), report());
         Exposition exposition = parsePage();
 
         String cluster = ClusterFixture.CLUSTER_ID.hex();

@@ -78,7 +78,7 @@ class DivergenceDetectorIT {
                         }
                         return detector.apply(observer.observe());
                     },
-                    result -> !result.findings().isEmpty());
+                    result -> !result.ownFindings().isEmpty());
 
             Member member = view.find(id).orElseThrow();
             assertEquals(
@@ -137,10 +137,10 @@ class DivergenceDetectorIT {
 
             ClusterView view = awaitFinding(Symptom.DIVERGED_WITHOUT_MAJORITY, observer, connections);
 
-            assertEquals(1, view.findings().size());
+            assertEquals(1, view.ownFindings().size());
             assertTrue(view.members().orElseThrow().members().stream()
                     .noneMatch(member -> view.isDiverged(member) || view.isHealthy(member)));
-            String message = view.findings().get(0).describe(view);
+            String message = view.ownFindings().get(0).describe(view);
             assertTrue(message.contains(complete.name() + " at revision " + revision), message);
             assertTrue(message.contains(followers.get(1).name() + " at revision " + (revision - count)), message);
         }
@@ -161,7 +161,7 @@ class DivergenceDetectorIT {
 
             assertEquals(
                     List.of(new MemberId(follower.id())),
-                    view.findings().stream().map(Finding::member).toList());
+                    view.ownFindings().stream().map(Finding::member).toList());
         }
     }
 
@@ -190,14 +190,14 @@ class DivergenceDetectorIT {
                 Await.until(
                         "one member is cleared",
                         TIMEOUT,
-                        () -> detector.apply(observer.observe()).findings().size() == 1);
+                        () -> detector.apply(observer.observe()).ownFindings().size() == 1);
 
                 absent.start();
 
                 Await.until(
                         "both are cleared",
                         TIMEOUT,
-                        () -> detector.apply(observer.observe()).findings().isEmpty());
+                        () -> detector.apply(observer.observe()).ownFindings().isEmpty());
             }
         }
     }
@@ -210,7 +210,7 @@ class DivergenceDetectorIT {
                     "the divergence is found",
                     TIMEOUT,
                     () -> detector.apply(observer.observe()),
-                    view -> view.findings().stream().anyMatch(finding -> finding.symptom() == symptom));
+                    view -> view.ownFindings().stream().anyMatch(finding -> finding.symptom() == symptom));
         }
     }
 

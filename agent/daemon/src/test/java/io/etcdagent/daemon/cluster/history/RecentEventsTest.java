@@ -35,7 +35,7 @@ class RecentEventsTest {
                 cluster.observedAt(Duration.ofSeconds(seconds).toNanos()).observation();
         return events
                 .apply(observation.cluster(), observation.unit(), new CachedDisruption.State.Absent())
-                .findings()
+                .ownFindings()
                 .stream()
                 .map(Finding::symptom)
                 .toList();

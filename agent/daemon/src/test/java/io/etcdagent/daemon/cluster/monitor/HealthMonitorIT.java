@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.monitor.HealthMonitor.HealthCheckException;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.health.report.TestReports;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
@@ -62,7 +63,7 @@ class HealthMonitorIT {
         EtcdProcess member = cluster.member(0);
         try (TestObserver observer = TestObserver.forMember(member, stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL)) {
-            monitor.start((probed, onDemand) -> probed);
+            monitor.start((probed, onDemand) -> HealthCheck.of(probed));
             Await.until(
                     "the node is healthy",
                     TIMEOUT,
@@ -119,7 +120,7 @@ class HealthMonitorIT {
         ExecutorService executor = Executors.newSingleThreadExecutor();
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, slowUnit, LONG_INTERVAL)) {
-            monitor.start((probed, onDemand) -> probed);
+            monitor.start((probed, onDemand) -> HealthCheck.of(probed));
             assertTrue(started.tryAcquire(TIMEOUT.toSeconds(), TimeUnit.SECONDS));
             AtomicReference<Thread> waiter = new AtomicReference<>();
             Future<HealthObservation> result = executor.submit(() -> {
@@ -170,7 +171,7 @@ class HealthMonitorIT {
     void start_checksPeriodically() throws Exception {
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(), Duration.ofMillis(10))) {
-            monitor.start((probed, onDemand) -> probed);
+            monitor.start((probed, onDemand) -> HealthCheck.of(probed));
             HealthObservation first = monitor.refresh(TIMEOUT);
 
             Await.until(
@@ -186,7 +187,7 @@ class HealthMonitorIT {
         });
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unreadableUnit, LONG_INTERVAL)) {
-            monitor.start((probed, onDemand) -> probed);
+            monitor.start((probed, onDemand) -> HealthCheck.of(probed));
             Await.until(
                     "the cluster is healthy",
                     TIMEOUT,
@@ -218,7 +219,7 @@ class HealthMonitorIT {
         });
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, failingUnit, LONG_INTERVAL)) {
-            monitor.start((probed, onDemand) -> probed);
+            monitor.start((probed, onDemand) -> HealthCheck.of(probed));
             HealthCheckException e = assertThrows(HealthCheckException.class, () -> monitor.refresh(TIMEOUT));
             assertTrue(
                     Objects.requireNonNull(e.getMessage()).contains("failed with an internal error"), e.getMessage());
@@ -236,7 +237,7 @@ class HealthMonitorIT {
             // Agents from other tests may be running in this JVM.
             Set<Thread> existingThreads = Thread.getAllStackTraces().keySet();
             HealthMonitor monitor = monitor(observer, unit(), LONG_INTERVAL);
-            monitor.start((probed, onDemand) -> probed);
+            monitor.start((probed, onDemand) -> HealthCheck.of(probed));
             Thread thread = Await.until(
                             "the monitor thread is running",
                             TIMEOUT,
@@ -259,7 +260,7 @@ class HealthMonitorIT {
         AtomicInteger queryCount = new AtomicInteger();
         try (TestObserver observer = TestObserver.forMember(cluster.member(0), stateDirectory);
                 HealthMonitor monitor = monitor(observer, unit(queryCount), LONG_INTERVAL)) {
-            monitor.start((probed, onDemand) -> probed);
+            monitor.start((probed, onDemand) -> HealthCheck.of(probed));
             monitor.refresh(TIMEOUT);
             int before = queryCount.get();
 

@@ -70,7 +70,8 @@ class ConnectionProbeIT {
             await(
                     observer,
                     probe,
-                    view -> view.servingVoters().size() == 2 && view.findings().isEmpty());
+                    view -> view.servingVoters().size() == 2
+                            && view.ownFindings().isEmpty());
 
             install(oldCa.issue("other-host", List.of("IP:192.0.2.1")), peer);
             await(observer, probe, view -> hasFailures(view, Symptom.CERTIFICATE_NAMES, 1));
@@ -169,8 +170,8 @@ class ConnectionProbeIT {
 
     /** Returns whether both ports of that many members fail in the same way. */
     private static boolean hasFailures(ClusterView view, Symptom symptom, int members) {
-        return view.findings().size() == 2
-                && view.findings().stream()
+        return view.ownFindings().size() == 2
+                && view.ownFindings().stream()
                         .allMatch(finding ->
                                 finding.symptom() == symptom && finding.peers().size() == members);
     }

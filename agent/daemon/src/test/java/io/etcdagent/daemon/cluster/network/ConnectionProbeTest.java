@@ -99,7 +99,7 @@ final class ConnectionProbeTest {
 
     private List<Symptom> check() throws InterruptedException {
         nanos.addAndGet(Duration.ofSeconds(10).toNanos());
-        return probe.apply(cluster, Optional.empty(), true).findings().stream()
+        return probe.apply(cluster, Optional.empty(), true).ownFindings().stream()
                 .map(Finding::symptom)
                 .toList();
     }
@@ -127,7 +127,7 @@ final class ConnectionProbeTest {
         ClusterView silent = ClusterFixture.of(2).unreachable(2, Liveness.ALIVE).cluster();
 
         List<Finding> findings =
-                probe.apply(silent, Optional.empty(), /* onDemand= */ false).findings();
+                probe.apply(silent, Optional.empty(), /* onDemand= */ false).ownFindings();
 
         assertEquals(
                 List.of(Symptom.UNREACHABLE),

@@ -65,7 +65,7 @@ class HeadlineTest {
                 .peerFails(Symptom.CA_NOT_RELOADED, 3)
                 .cluster();
 
-        assertHeadline(view.findings().get(0).describeWithSource(view), view);
+        assertHeadline(view.ownFindings().get(0).describeWithSource(view), view);
     }
 
     @Test
@@ -97,7 +97,7 @@ class HeadlineTest {
                 .tlsFails(2, TlsFailure.SERVER_UNTRUSTED)
                 .cluster();
 
-        assertEquals(Symptom.CERTIFICATE_AUTHORITY, view.findings().get(0).symptom());
+        assertEquals(Symptom.CERTIFICATE_AUTHORITY, view.ownFindings().get(0).symptom());
     }
 
     private static void assertHeadline(String expected, ClusterView view) {

@@ -85,16 +85,16 @@ class RemainingQuorumTest {
 
         assertEquals(
                 new FailureTolerance(expected, voters, healthy),
-                fixture.cluster().failureTolerance());
+                fixture.findings().failureTolerance());
     }
 
     @Test
     void failureTolerance_lostLinks_assumesWorstFailures() {
         assertEquals(
                 new FailureTolerance(0, 3, 3),
-                ClusterFixture.of(3).disconnected(2, 3, 1).cluster().failureTolerance());
+                ClusterFixture.of(3).disconnected(2, 3, 1).findings().failureTolerance());
         ClusterFixture five = ClusterFixture.of(5).disconnected(2, 3, 2);
-        assertEquals(2, five.cluster().failureTolerance().members());
-        assertEquals(1, five.disconnected(2, 4, 2).cluster().failureTolerance().members());
+        assertEquals(2, five.findings().failureTolerance().members());
+        assertEquals(1, five.disconnected(2, 4, 2).findings().failureTolerance().members());
     }
 }

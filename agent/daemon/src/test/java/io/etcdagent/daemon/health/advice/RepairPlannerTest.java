@@ -22,7 +22,9 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.Liveness;
+import io.etcdagent.daemon.cluster.view.LostFiles;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.Symptom;
@@ -412,6 +414,7 @@ public final class RepairPlannerTest {
                         null))
                 .filter(ignored -> world.incident() == Incident.OTHER_RECORD);
         RecoverGates.RecoverContext host = world.fixture().recoverContext();
+        Findings findings = world.fixture().findings(cluster);
         Map<String, List<GateView>> gatesByCommand = new HashMap<>();
         for (Level level : Level.values()) {
             // Only the comparison of a stopped or foreign member with a serving cluster is certain.
@@ -422,7 +425,7 @@ public final class RepairPlannerTest {
             for (Intent intent : Intent.values()) {
                 Function<Spelling, Assessment> assess = spelling -> new Assessment(
                         world.host(spelling),
-                        cluster,
+                        findings,
                         target,
                         target.find(ClusterFixture.id(1)),
                         world.membership(),
@@ -575,7 +578,7 @@ public final class RepairPlannerTest {
                         RemovalGates.LEAVE,
                         new RemovalGates.RemovalContext(target, "m1", host.lock(), host.record(), UNIT),
                         Set.of());
-            case "alarms" -> ClearAlarmGates.check(target, new LockState.Free(), host.record());
+            case "alarms" -> ClearAlarmGates.check(target, LostFiles.NONE, new LockState.Free(), host.record());
             case "join" -> joinGates(world, host, target);
             case "rebuild", "restore" -> rebuildGates(world, host);
             case "accept-rollback" ->

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Detail.Suspicion;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdCommand;
@@ -127,7 +128,9 @@ final class ChangeTrackerTest {
 
     private Optional<Finding> find(ClusterView view, ActiveState state) {
         return tracker.check(
-                observe(view, ClusterFixture.unit(state, Optional.of("run" + starts))), inMaintenance, true);
+                HealthCheck.of(observe(view, ClusterFixture.unit(state, Optional.of("run" + starts)))),
+                inMaintenance,
+                true);
     }
 
     private static HealthObservation observe(ClusterView view, UnitState unit) {
@@ -228,7 +231,8 @@ final class ChangeTrackerTest {
         for (int minute = 0; minute < 3; minute++) {
             assertEquals(
                     shownAtOnce,
-                    tracker.check(observe(WELL, starting), false, true).isPresent());
+                    tracker.check(HealthCheck.of(observe(WELL, starting)), false, true)
+                            .isPresent());
             nanos.addAndGet(ChangeTracker.PROBATION.toNanos() + 1);
         }
 

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.assessment.UniqueWrites;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
+import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ConfigItem;
 import io.etcdagent.daemon.cluster.view.Detail.Suspicion;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -330,10 +331,10 @@ public final class EvidenceFixture {
     }
 
     Evidence evidence() {
+        ClusterView view = cluster.cluster().with(copy -> copy.marks(new Marks(marks, Map.of())));
         return new Evidence(
                 new NodeIdentity("host1", "1", "etcd.service", "systemd", spelling),
-                new HealthObservation(
-                        cluster.cluster().with(copy -> copy.marks(new Marks(marks, Map.of()))), unit, unitFailure, NOW),
+                new HealthObservation(view, unit, unitFailure, NOW),
                 Optional.of(localMember()),
                 disk,
                 new EtcdLog(EtcdLog.parse(currentLog), EtcdLog.parse(previousLog), startFailure),
@@ -342,7 +343,8 @@ public final class EvidenceFixture {
                 lastOperation,
                 new Context(
                         intent,
-                        cluster.cluster(),
+                        cluster.findings(view),
+                        view,
                         uniqueWrites,
                         preflight,
                         Optional.empty(),

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.cluster.monitor.TestObserver;
 import io.etcdagent.daemon.cluster.network.ConnectionProbe;
 import io.etcdagent.daemon.cluster.network.PeerDialer;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.etcd.client.EtcdConnection;
@@ -208,6 +209,7 @@ final class FaultyCluster implements AutoCloseable {
                         observation,
                         new Context(
                                 Intent.NONE,
+                                Findings.of(observation.cluster()),
                                 observation.cluster(),
                                 UniqueWrites.NONE,
                                 PreflightReport.PASSED,

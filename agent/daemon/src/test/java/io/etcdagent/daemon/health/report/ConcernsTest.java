@@ -47,7 +47,7 @@ class ConcernsTest {
     }
 
     private static List<Reason> problems(ClusterFixture fixture, Concerns.Inputs additional) {
-        return TestReports.of(fixture.observation(), Duration.ZERO, additional).reasons().stream()
+        return TestReports.of(fixture.check(), Duration.ZERO, additional).reasons().stream()
                 .filter(reason -> reason.impact() == Reason.Impact.PROBLEM)
                 .toList();
     }
@@ -69,7 +69,7 @@ class ConcernsTest {
                     .finding(Finding.of(Symptom.OPEN_FILES, id(3)).from(REPORTED));
 
             assertProblems(problems(fixture, TestReports.NONE), "m3 is out of file descriptors");
-            assertEquals(Symptom.OPEN_FILES, fixture.cluster().findings().get(0).symptom());
+            assertEquals(Symptom.OPEN_FILES, fixture.findings().all().get(0).symptom());
         }
     }
 
@@ -155,7 +155,7 @@ class ConcernsTest {
     void steps_failedConnection_blameFirewallOnlyWithoutTcp(Symptom symptom, boolean blames) {
         List<Step> steps = FindingSteps.of(
                 connection(symptom, 1, 3),
-                ClusterFixture.of(3).cluster(),
+                ClusterFixture.of(3).findings(),
                 ClusterFixture.SPELLING.supervisor(),
                 Optional.empty());
 
@@ -170,7 +170,7 @@ class ConcernsTest {
                         .about(List.of(member)))
                 .toList();
         HealthReport report = TestReports.of(
-                fixture.observation(),
+                fixture.check(),
                 Duration.ZERO,
                 new Concerns.Inputs(Optional.empty(), warnings, List.of(), Optional.empty(), false));
         assertEquals(

@@ -15,6 +15,7 @@ import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.Detail;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
@@ -124,8 +125,9 @@ class IncidentHistoryTest {
         for (int i = 0; i < times; i++) {
             advance(5);
             ClusterView view = Observations.clusterView(1, members)
-                    .with(copy -> copy.findings(findings).observedAtNanos(time.nanos()));
-            HealthObservation checked = new HealthObservation(view, Optional.of(unit), Optional.empty(), time.now());
+                    .with(copy -> copy.ownFindings(findings).observedAtNanos(time.nanos()));
+            HealthCheck checked =
+                    HealthCheck.of(new HealthObservation(view, Optional.of(unit), Optional.empty(), time.now()));
             history.onHealthCheck(checked, Concerns.of(checked, TestReports.VERDICTS.node(), TestReports.NONE), record);
         }
     }

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption.State;
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import java.time.Duration;
@@ -23,7 +24,7 @@ class PlannedWorkTest {
         return PlannedWork.describe(
                         new CachedDisruption(state, age, Stream.of(failure).findFirst()),
                         Optional.empty(),
-                        ClusterView.builder().build(),
+                        Findings.of(ClusterView.builder().build()),
                         STALE_AFTER)
                 .map(concern -> concern.reason().message());
     }

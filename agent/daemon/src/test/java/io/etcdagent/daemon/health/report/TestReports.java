@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.health.report;
 
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
@@ -19,10 +20,14 @@ public final class TestReports {
     private TestReports() {}
 
     public static HealthReport of(HealthObservation observation, Duration age) {
-        return of(observation, age, NONE);
+        return of(HealthCheck.of(observation), age);
     }
 
-    static HealthReport of(HealthObservation observation, Duration age, Concerns.Inputs inputs) {
-        return VERDICTS.report(observation, age, Concerns.of(observation, VERDICTS.node(), inputs), List.of());
+    public static HealthReport of(HealthCheck check, Duration age) {
+        return of(check, age, NONE);
+    }
+
+    static HealthReport of(HealthCheck check, Duration age, Concerns.Inputs inputs) {
+        return VERDICTS.report(check, age, Concerns.of(check, VERDICTS.node(), inputs), List.of());
     }
 }

@@ -9,6 +9,7 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.cluster.view.Rank;
 import io.etcdagent.daemon.etcd.model.ClusterId;
@@ -254,9 +255,14 @@ class VerdictsTest {
         HealthObservation withOldList =
                 threeMembers().listAge(Duration.ofSeconds(90)).observation();
         assertFalse(TestReports.of(withOldList, RECENT_AGE).node().stale(), "the observation itself is recent");
-        assertTrue(TestReports.VERDICTS.members(withOldList, RECENT_AGE).stale());
+        assertTrue(TestReports.VERDICTS
+                .members(HealthCheck.of(withOldList), RECENT_AGE)
+                .stale());
         assertEquals(
-                91_000, TestReports.VERDICTS.members(withOldList, RECENT_AGE).ageMillis());
+                91_000,
+                TestReports.VERDICTS
+                        .members(HealthCheck.of(withOldList), RECENT_AGE)
+                        .ageMillis());
     }
 
     @Test
@@ -317,7 +323,7 @@ class VerdictsTest {
                 List.of(),
                 Optional.empty(),
                 false);
-        HealthReport degraded = TestReports.of(threeMembers().observation(), RECENT_AGE, additional);
+        HealthReport degraded = TestReports.of(HealthCheck.of(threeMembers().observation()), RECENT_AGE, additional);
         assertEquals(DEGRADED, degraded.cluster().verdict());
         assertEquals(
                 List.of("m2 is stopped for maintenance."), degraded.cluster().reasons());
@@ -328,7 +334,7 @@ class VerdictsTest {
         for (HealthObservation observation : List.of(
                 threeMembers().readFails(1).unreachable(2).unreachable(3).observation(), unknown)) {
             Verdict expected = observation.equals(unknown) ? Verdict.UNKNOWN : UNAVAILABLE;
-            HealthReport unavailable = TestReports.of(observation, RECENT_AGE, additional);
+            HealthReport unavailable = TestReports.of(HealthCheck.of(observation), RECENT_AGE, additional);
             assertEquals(expected, unavailable.cluster().verdict());
             assertTrue(
                     unavailable.cluster().reasons().contains("m2 is stopped for maintenance."),
