@@ -59,7 +59,8 @@ public final class WarningExchange {
         if (acceptsWrites(view)) {
             nextAddition = adding ? time.after(INTERVAL) : nextAddition;
             ids = concerns.all().stream()
-                    .filter(concern -> concern.reason().local() && Warnings.isAboutHost(concern.id()))
+                    .filter(concern -> concern.reason().local()
+                            && concern.id().hostWarning().isPresent())
                     .map(concern -> concern.id().wireName())
                     .filter(id -> adding || ids.contains(id))
                     .distinct()

@@ -8,6 +8,7 @@ import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisId.Basis;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.RepairAction;
 import java.net.URI;
@@ -259,8 +260,7 @@ public record Finding(
             return false;
         }
         if (symptom == Symptom.OPEN_FILES
-                || (other.rank(view).basis() == Rank.Basis.INFERRED
-                        && rank(view).basis() != Rank.Basis.INFERRED)) {
+                || (other.rank(view).basis() == Basis.INFERRED && rank(view).basis() != Basis.INFERRED)) {
             return true;
         }
         return other.is(Symptom.Category.CONNECTION)
@@ -297,14 +297,13 @@ public record Finding(
     /** Returns false if this change has nothing to do with a fault of the host, and so gives way to it. */
     public boolean couldExplain(DiagnosisId fault) {
         List<ConfigItem> items = changedItems();
-        return switch (fault) {
-            case DATA_UNREADABLE, DATABASE_LOCKED, DISK_FULL, DISK_FAILING ->
-                items.stream().anyMatch(ConfigItem::affectsDataAccess);
-            case PORT_IN_USE, ADDRESS_NOT_AVAILABLE -> items.stream().anyMatch(ConfigItem::affectsAddresses);
-            case KILLED -> !items.stream().allMatch(ConfigItem::isReloaded);
-            case OPEN_FILES -> !items.stream().allMatch(ConfigItem::isOfEtcd);
-            case PROCESS_FROZEN, DISK_HUNG, PACKET_LOSS -> false;
-            default -> true;
+        return switch (fault.explainedBy()) {
+            case DATA_ACCESS -> items.stream().anyMatch(ConfigItem::affectsDataAccess);
+            case ADDRESSES -> items.stream().anyMatch(ConfigItem::affectsAddresses);
+            case READ_AT_START -> !items.stream().allMatch(ConfigItem::isReloaded);
+            case OUTSIDE_ETCD -> !items.stream().allMatch(ConfigItem::isOfEtcd);
+            case NONE -> false;
+            case ANY -> true;
         };
     }
 
@@ -333,7 +332,7 @@ public record Finding(
                 Optional<OsError> error = detail instanceof Detail.Cause cause ? cause.error() : Optional.empty();
                 // With such an error, the host is as likely to be at fault as the settings.
                 boolean mayBeHost = error.isPresent() && id() == DiagnosisId.SETTINGS_REJECTED;
-                yield (mayBeHost ? "etcd cannot start" : describeCause(id())) + OsError.toSuffix(error);
+                yield (mayBeHost ? "etcd cannot start" : id().cause()) + OsError.toSuffix(error);
             }
             case "named" -> clues.items().isEmpty() ? "" : "; the error concerns " + ConfigItem.describe(clues.items());
             case "details" -> String.join(" ", clues.details());
@@ -372,53 +371,6 @@ public record Finding(
                         id.equals(member) && listed.filter(Member::isStarted).isEmpty())
                 .or(() -> listed.map(Member::hostName))
                 .orElse("this host");
-    }
-
-    /** Returns why a member with this diagnosis is down, as a clause. */
-    public static String describeCause(DiagnosisId id) {
-        return switch (id) {
-            case ROLLED_BACK -> "its data was rolled back";
-            case WIPED -> "its data is missing";
-            case VOLUME_NOT_MOUNTED -> "its volume is not mounted";
-            case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING -> "its WAL is damaged";
-            case DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT -> "its database file is damaged";
-            case STRAY_MEMBER, CLUSTER_ID_MISMATCH -> "it is in another cluster";
-            case DATA_UNREADABLE -> "its data is unreadable or unwritable";
-            case DISK_FULL -> "its disk is full";
-            case DISK_FAILING -> "its disk has failed";
-            case STOPPED, CHANGED_SINCE_EXIT -> "etcd is stopped";
-            case KILLED -> "etcd was killed";
-            case UNIT_MASKED -> "its unit is masked";
-            case UNIT_UNUSABLE -> "its unit is missing or has a bad setting";
-            case UNIT_SETUP_FAILED -> "systemd cannot run etcd";
-            case PORT_IN_USE -> "its port was in use";
-            case ADDRESS_NOT_AVAILABLE -> "its host did not have its listen address";
-            case TLS_FILES -> "etcd cannot load its TLS files";
-            case CERTIFICATE_EXPIRED -> "its certificate has expired";
-            case SETTINGS_REJECTED -> "etcd rejects its settings";
-            case MEMBER_STALLED -> "it does not follow the leader, and may have writes that the cluster lacks";
-            case REMOVED -> "its data belongs to a removed member";
-            case MEMBER_ID_MISMATCH -> "its data belongs to another member";
-            case START_BLOCKED -> "its data is being replaced";
-            case START_TIMED_OUT -> "its start timed out";
-            case START_LIMIT -> "etcd has exited too often";
-            case DATA_DIR_NOT_SET, DATA_DIR_MISSING -> "etcd cannot create its data directory";
-            case WAL_DIR_IS_MOUNT_POINT -> "its WAL directory is a mount point";
-            case DATABASE_LOCKED -> "its database file was locked";
-            case CORRUPT_AT_START, SUSPECTED_CORRUPT -> "its data may differ from that of its peers";
-            case CRASHED_LOADING_DATA -> "etcd crashes while it loads its data";
-            case NO_CERTIFICATE_FOR_HTTPS -> "it has no certificate for an HTTPS URL";
-            case NAME_NOT_IN_INITIAL_CLUSTER -> "its ETCD_NAME is not in ETCD_INITIAL_CLUSTER";
-            case PEER_URL_NOT_IN_INITIAL_CLUSTER -> "its peer URL is not in initial-cluster";
-            case INITIAL_CLUSTER_MISMATCH -> "its initial-cluster does not match the member list";
-            case PEER_URL_MISMATCH -> "a peer URL in its settings differs from the member list";
-            case BOOTSTRAP_PEERS_UNREACHABLE -> "it finds no cluster that it can join";
-            case HOST_NOT_FOUND -> "a host name did not resolve";
-            case VERSION_TOO_OLD, V2_LEFTOVERS, REMOVAL_APPLIED_TWICE -> "its version of etcd cannot use its data";
-            case QUORUM_UNKNOWN -> "its agent cannot query it";
-            case PREFLIGHT -> "its settings or its data do not allow a start";
-            default -> "etcd has exited with an error";
-        };
     }
 
     private String describeExit() {

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.view;
 
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisId.Basis;
 import java.util.Comparator;
 import java.util.List;
 
@@ -27,70 +28,13 @@ public record Rank(Harm harm, Basis basis) implements Comparable<Rank> {
         NONE
     }
 
-    /** The kind of evidence for a cause, best first. */
-    public enum Basis {
-        /** Proven from the data or the cluster. */
-        PROVEN,
-        /** Stated by etcd, systemd or the kernel, or measured at its limit. */
-        STATED,
-        /** Something has changed since the member last worked. */
-        CHANGED,
-        /** Inferred from a failed probe, an absence, or a measurement that has reached no limit. */
-        INFERRED
-    }
-
     /**
      * Ranks a cause.
      *
      * @param harm what it does to the members. A loss of the cluster's data counts as such even if they all serve
      */
     public static Rank of(DiagnosisId cause, Harm harm) {
-        return switch (cause) {
-            case TWO_CLUSTERS, LOST_WRITES -> new Rank(Harm.DATA_LOSS, Basis.PROVEN);
-            case ROLLED_BACK,
-                    DIVERGED,
-                    CLONED_HOST,
-                    STRAY_MEMBER,
-                    OTHER_CLUSTER,
-                    REMOVED,
-                    WAL_INCONSISTENT,
-                    WAL_CORRUPT,
-                    WAL_MISSING,
-                    DATABASE_CORRUPT -> new Rank(harm, Basis.PROVEN);
-            case CHANGED, CHANGED_SINCE_EXIT -> new Rank(harm, Basis.CHANGED);
-            case WIPED,
-                    STOPPED,
-                    PEER_UNREACHABLE,
-                    NO_QUORUM,
-                    QUORUM_UNKNOWN,
-                    MEMBER_STALLED,
-                    MEMBER_ABSENT,
-                    MEMBER_DOWN,
-                    MEMBER_UNKNOWN,
-                    NO_LEADER,
-                    LEARNER_BEHIND,
-                    ALARM,
-                    MIXED_VERSIONS,
-                    STALE_MEMBER_LIST,
-                    UNIT_STATE,
-                    MAINTENANCE,
-                    AGENT_SETUP,
-                    STALE_REPORT,
-                    QUOTA_USAGE,
-                    CERTIFICATE_EXPIRY,
-                    MEMBER_FLAPPING,
-                    FREQUENT_ELECTIONS,
-                    CRASHED,
-                    START_TIMED_OUT,
-                    START_LIMIT,
-                    SLOW_DISK,
-                    SLOW_NETWORK,
-                    CPU_STARVED,
-                    OVERLOADED,
-                    MEMORY_LIMIT,
-                    DISK_FREE -> new Rank(harm, Basis.INFERRED);
-            default -> new Rank(harm, Basis.STATED);
-        };
+        return new Rank(cause.losesWrites() ? Harm.DATA_LOSS : harm, cause.basis());
     }
 
     /** Returns a number that sorts as this rank does. */

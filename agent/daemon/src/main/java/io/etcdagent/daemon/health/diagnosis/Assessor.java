@@ -268,18 +268,14 @@ final class Assessor {
     }
 
     private static Optional<Data> dataShownBy(Match match) {
-        Optional<Data> data = switch (match.failure().id()) {
-            case WIPED -> Optional.of(Data.ABSENT);
-            case ROLLED_BACK -> Optional.of(Data.ROLLED_BACK);
-            case WAL_INCONSISTENT, WAL_CORRUPT, WAL_MISSING, DATABASE_BEHIND_SNAPSHOT, DATABASE_CORRUPT ->
-                Optional.of(Data.DAMAGED);
-            case MEMBER_STALLED, CRASHED_LOADING_DATA, CORRUPT_AT_START, SUSPECTED_CORRUPT -> Optional.of(Data.SUSPECT);
-            // Any host that reaches the peer port can trigger the log line.
-            case MEMBER_ID_MISMATCH -> match.proven() ? Optional.of(Data.OTHER_MEMBER) : Optional.empty();
-            case REMOVED -> match.isConfirmed() ? Optional.empty() : Optional.of(Data.SUSPECT);
-            default -> Optional.empty();
-        };
-        return data.map(value -> match.isConfirmed() ? value : Data.SUSPECT);
+        if (match.failure().id() == DiagnosisId.REMOVED && !match.isConfirmed()) {
+            return Optional.of(Data.SUSPECT);
+        }
+        return match.failure()
+                .data()
+                // Any host that reaches the peer port can make etcd log that it has another member's ID.
+                .filter(data -> data != Data.OTHER_MEMBER || match.proven())
+                .map(data -> match.isConfirmed() ? data : Data.SUSPECT);
     }
 
     private ProcessState process() {

@@ -1,5 +1,6 @@
 package io.etcdagent.daemon.health.diagnosis;
 
+import io.etcdagent.daemon.cluster.assessment.Assessment.Data;
 import io.etcdagent.daemon.health.diagnosis.Evidence.Condition;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.protocol.Action;
@@ -8,6 +9,7 @@ import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -30,6 +32,7 @@ import org.jspecify.annotations.Nullable;
  * @param retry whether only another attempt can show that the fix has worked
  * @param warning the actions that the operator must avoid
  * @param recovery whether replacing the member fixes the failure, provided that all conditions are met
+ * @param data what the failure shows about the member's data, once it is confirmed
  */
 record Failure(
         DiagnosisId id,
@@ -44,7 +47,8 @@ record Failure(
         List<Advice> advice,
         boolean retry,
         String warning,
-        RecoveryAdvice recovery) {
+        RecoveryAdvice recovery,
+        Optional<Data> data) {
 
     /** The impact of a failure, most severe first.  */
     enum Severity {
@@ -88,6 +92,7 @@ record Failure(
         private Kind kind = Kind.CAUSE;
         private List<Condition> exclusions = List.of();
         private boolean retry;
+        private Optional<Data> data = Optional.empty();
         private List<Condition> preconditions = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
         private Function<Evidence, String> description = evidence -> "";
@@ -137,6 +142,11 @@ record Failure(
 
         Builder kind(Kind value) {
             kind = value;
+            return this;
+        }
+
+        Builder shows(Data state) {
+            data = Optional.of(state);
             return this;
         }
 
@@ -191,7 +201,8 @@ record Failure(
                     List.copyOf(advice),
                     retry,
                     warning,
-                    recovery);
+                    recovery,
+                    data);
         }
     }
 }

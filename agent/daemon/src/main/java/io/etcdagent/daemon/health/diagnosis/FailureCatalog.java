@@ -16,6 +16,7 @@ import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.NOT_RECOMMEND
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.OPERATOR_DECISION;
 import static io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice.RECOMMENDED;
 
+import io.etcdagent.daemon.cluster.assessment.Assessment.Data;
 import io.etcdagent.daemon.cluster.assessment.FirstStart;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.Finding;
@@ -113,6 +114,7 @@ final class FailureCatalog {
                     .build("Do not start etcd outside its unit."),
             // Precedes the failures whose advice is to start etcd, because this member must not be started.
             failure(DiagnosisId.WIPED, FATAL)
+                    .shows(Data.ABSENT)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\(0\\)\\]")
                     .logPatterns("member [0-9a-f]+ has already been bootstrapped")
                     .preconditions(
@@ -208,6 +210,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT),
             failure(DiagnosisId.ROLLED_BACK, FATAL)
+                    .shows(Data.ROLLED_BACK)
                     .logPatterns("tocommit\\(\\d+\\) is out of range \\[lastIndex\\([1-9]\\d*\\)\\]")
                     .preconditions(
                             Evidence::notServing,
@@ -224,6 +227,7 @@ final class FailureCatalog {
                     .nextStep(FailureCatalog::deleteImplausibleClaim)
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_INCONSISTENT, FATAL)
+                    .shows(Data.DAMAGED)
                     .logPatterns("state\\.commit \\d+ is out of range \\[")
                     .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walInconsistent)
@@ -231,6 +235,7 @@ final class FailureCatalog {
                     .explain("etcd checks this at startup. The cause is a lost or truncated file.")
                     .build(DO_NOT_FORCE, RECOMMENDED),
             failure(DiagnosisId.WAL_CORRUPT, FATAL)
+                    .shows(Data.DAMAGED)
                     .logPatterns("\\b(?:wal|walpb): crc mismatch")
                     .logPatterns("failed to read WAL, cannot be repaired")
                     .logPatterns("failed to repair WAL")
@@ -247,6 +252,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.WAL_MISSING, FATAL)
+                    .shows(Data.DAMAGED)
                     .logPatterns(
                             "(?:failed to open WAL|open wal error: )(?!.*file already locked)", "wal: file not found")
                     .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
@@ -255,6 +261,7 @@ final class FailureCatalog {
                     .explain("No segment contains the entries that follow the latest snapshot.")
                     .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.DATABASE_BEHIND_SNAPSHOT, FATAL)
+                    .shows(Data.DAMAGED)
                     .logPatterns("failed to recover v3 backend from snapshot")
                     .logPatterns("failed to find database snapshot file")
                     .logPatterns("recovering backend from snapshot error: database snapshot file path error")
@@ -313,6 +320,7 @@ final class FailureCatalog {
                             evidence -> new Shell("fuser -v " + ShellWords.quote(evidence.databaseFile())))
                     .build("Do not move or delete the file: the lock is released when the process exits."),
             failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
+                    .shows(Data.DAMAGED)
                     .logPatterns("freepages: failed to get all reachable pages")
                     .logPatterns("page \\d+ already freed")
                     .logPatterns("assertion failed: Page expected to be")
@@ -325,6 +333,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
             failure(DiagnosisId.CORRUPT_AT_START, FATAL)
+                    .shows(Data.SUSPECT)
                     .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
                     .describe(
                             "{member} cannot start because its data differs from that of its peers at the same revision.")
@@ -335,6 +344,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build("Do not disable the corruption check to force a start.", OPERATOR_DECISION),
             failure(DiagnosisId.SUSPECTED_CORRUPT, FATAL)
+                    .shows(Data.SUSPECT)
                     .kind(DATA)
                     .provenBy(DiskEvidence::stoppedDuringCorruptAlarm)
                     .describe(
@@ -477,6 +487,7 @@ final class FailureCatalog {
                             "The cluster ID is derived from the initial members and the token. It differs if the data is from another cluster or the member was started with ETCD_INITIAL_CLUSTER_STATE=new.")
                     .build(DO_NOT_MODIFY_QUORUM, OPERATOR_DECISION),
             failure(DiagnosisId.MEMBER_ID_MISMATCH, BLOCKING)
+                    .shows(Data.OTHER_MEMBER)
                     .kind(DATA)
                     .logPatterns("ignored streaming request; ID mismatch")
                     .logPatterns("streaming request ignored \\(ID mismatch")
@@ -510,6 +521,7 @@ final class FailureCatalog {
 
             // Cluster state and performance
             failure(DiagnosisId.MEMBER_STALLED, BLOCKING)
+                    .shows(Data.SUSPECT)
                     .kind(SYMPTOM)
                     .provenBy(Evidence::stalled, Evidence::quorumWithoutMember)
                     .describe("{member} runs, but does not follow the leader.")
@@ -569,6 +581,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA),
             failure(DiagnosisId.CRASHED_LOADING_DATA, FATAL)
+                    .shows(Data.SUSPECT)
                     .kind(FALLBACK)
                     .provenBy(ExitEvidence::crashedWhileLoadingData)
                     .describe("etcd crashed while loading the data of {member}, so the data is the likely cause.")
@@ -634,7 +647,7 @@ final class FailureCatalog {
     private static Failure statedError(DiagnosisId id, String regex, String fix, Action check) {
         return failure(id, FATAL)
                 .logPatterns(regex)
-                .describe("{member} is down because " + Finding.describeCause(id) + "{error}.")
+                .describe("{member} is down because " + id.cause() + "{error}.")
                 .nextStep(fix, check)
                 .thenRetry()
                 .build("Do not wipe or replace the member, or disable TLS, to work around this.");

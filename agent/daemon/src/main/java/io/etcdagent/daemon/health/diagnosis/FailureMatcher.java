@@ -7,7 +7,6 @@ import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.Finding;
 import io.etcdagent.daemon.cluster.view.HealthCheck;
 import io.etcdagent.daemon.cluster.view.Rank;
-import io.etcdagent.daemon.cluster.view.Rank.Basis;
 import io.etcdagent.daemon.cluster.view.Rank.Harm;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -24,6 +23,7 @@ import io.etcdagent.daemon.operation.preflight.HostPreflight;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisId.Basis;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.DiagnosisReport.RecoveryAdvice;
 import io.etcdagent.protocol.Reason;
@@ -64,7 +64,7 @@ final class FailureMatcher {
                     proven,
                     Rank.of(failure.id(), failure.severity() == Severity.DEGRADED ? Harm.IMPAIRMENT : Harm.OUTAGE)
                             .atBest(proven ? Basis.PROVEN : Basis.STATED),
-                    !Recommendation.isAboutCluster(failure.id()));
+                    !failure.id().isOfCluster());
         }
 
         private Match withHarm(Harm harm) {

@@ -12,7 +12,6 @@ import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import java.util.List;
 import java.util.Optional;
-import java.util.Set;
 
 /**
  * A health check, the assessment that is based on it, and the plan for that assessment.
@@ -20,16 +19,6 @@ import java.util.Set;
  * @param report has only the matching failures as its reasons, the cause first
  */
 public record Recommendation(HealthCheck check, Assessment assessment, Plan plan, DiagnosisReport report) {
-
-    /** The diagnoses that are not about the local member. */
-    private static final Set<DiagnosisId> NOT_LOCAL = Set.of(
-            DiagnosisId.TWO_CLUSTERS,
-            DiagnosisId.LOST_WRITES,
-            DiagnosisId.MEMBER_NOT_STARTED,
-            DiagnosisId.NO_QUORUM,
-            DiagnosisId.QUORUM_UNKNOWN,
-            DiagnosisId.CORRUPT,
-            DiagnosisId.NO_SPACE);
 
     /** Returns the plan as it is spelled for this host. */
     public List<NextStep> nextSteps() {
@@ -51,7 +40,7 @@ public record Recommendation(HealthCheck check, Assessment assessment, Plan plan
                 .failure()
                 .filter(id -> assessment.examined()
                         && !healthy
-                        && !isAboutCluster(id)
+                        && !id.isOfCluster()
                         && id != DiagnosisId.STOPPED_FOR_MAINTENANCE);
     }
 
@@ -77,9 +66,5 @@ public record Recommendation(HealthCheck check, Assessment assessment, Plan plan
                         .map(config -> config.settings().databaseFile())
                         .map(file -> NextStep.here(purpose, new Action.ReadDatabase("keys", file)))
                         .toList()));
-    }
-
-    static boolean isAboutCluster(DiagnosisId id) {
-        return NOT_LOCAL.contains(id);
     }
 }

@@ -25,7 +25,7 @@ public record Concern(DiagnosisId id, Rank rank, Reason reason, Optional<Finding
     public static Concern of(DiagnosisId id, Rank.Harm harm, String message) {
         Concern concern = new Concern(id, Rank.of(id, harm), Reason.of(id, message), Optional.empty());
         return harm == Rank.Harm.NONE
-                ? concern.with(concern.reason().withImpact(Impact.WARNING).withRank(Warnings.urgency(id)))
+                ? concern.with(concern.reason().withImpact(Impact.WARNING).withRank(id.urgency()))
                 : concern.asProblem(concern.rank());
     }
 

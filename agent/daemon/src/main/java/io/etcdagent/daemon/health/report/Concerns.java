@@ -16,6 +16,7 @@ import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisId.Basis;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Reason;
 import io.etcdagent.protocol.Reason.Impact;
@@ -142,7 +143,7 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
         }
         // A host that is not a member cannot be why the quorum is missing.
         boolean unlisted = state.member().isEmpty() && state.cluster().waitsForOthers();
-        Rank rank = Rank.of(id, Harm.OUTAGE).atBest(unlisted ? Rank.Basis.INFERRED : Rank.Basis.PROVEN);
+        Rank rank = Rank.of(id, Harm.OUTAGE).atBest(unlisted ? Basis.INFERRED : Basis.PROVEN);
         Concern cause = Concern.of(id, Harm.OUTAGE, state.cause()).basedOn(FindingExchange.toFinding(diagnosed));
         return Stream.concat(
                         Stream.of(cause.with(

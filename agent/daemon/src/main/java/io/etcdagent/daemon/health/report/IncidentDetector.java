@@ -15,6 +15,7 @@ import io.etcdagent.daemon.health.report.IncidentTracker.Cause;
 import io.etcdagent.daemon.health.report.IncidentTracker.Certainty;
 import io.etcdagent.daemon.health.report.IncidentTracker.Condition;
 import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.DiagnosisId.Basis;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.IncidentKind;
 import io.etcdagent.protocol.OperationKind;
@@ -224,7 +225,7 @@ final class IncidentDetector {
         Finding finding = concern.finding().orElse(null);
         String message = finding == null ? concern.reason().message() : finding.describe(view) + ".";
         if (finding != null
-                && (finding.is(Symptom.Category.FAULT) || concern.rank().basis() != Rank.Basis.INFERRED)) {
+                && (finding.is(Symptom.Category.FAULT) || concern.rank().basis() != Basis.INFERRED)) {
             return new Cause(members, message, Certainty.DIAGNOSED, concern.id().wireName());
         }
         boolean inferred = finding != null || (concern.id() == DiagnosisId.NO_QUORUM && !members.isEmpty());
@@ -234,11 +235,7 @@ final class IncidentDetector {
     /** Returns whether this is an unplanned problem other than an outage. */
     private boolean isDegradation(Concern concern, List<Member> members, ClusterView view) {
         if (concern.finding().isEmpty()) {
-            return switch (concern.id()) {
-                case TWO_CLUSTERS, OTHER_CLUSTER, LOST_WRITES, ROLLED_BACK, VOLUME_NOT_MOUNTED, NO_SPACE, CORRUPT ->
-                    true;
-                default -> Warnings.isAboutHost(concern.id());
-            };
+            return concern.id().isIncident();
         }
         long since = view.observedAtNanos() - MEASUREMENT_DELAY.toNanos();
         return REPETITIONS.stream().noneMatch(concern::has)
