@@ -1042,6 +1042,8 @@ components:
           description: The parts of the command, each of which runs only if the previous one has succeeded.
           type: array
           items: { $ref: "#/components/schemas/ActionView" }
+        id: { type: string, description: "Equal for the steps of several agents that mean the same work, which is then done once." }
+        template: { type: string, description: "The purpose, with its references to this agent's host in braces. Absent if it has none." }
 
     ActionView:
       description: One command of a step, as a value.
@@ -1252,6 +1254,10 @@ components:
           description: The members that it is about. Empty if it is about the cluster or the agent.
           items: { type: string }
         message: { type: string }
+        namedHosts:
+          type: array
+          description: The hosts that the message names. May be absent.
+          items: { type: string }
         summary: { type: string, description: 'For a warning that several hosts can have, a sentence that lacks only "on" and their names.' }
         measurement: { type: string, description: "The value that goes with the summary, with its unit." }
         logLine: { type: string, description: "The time, message and error of the log line that shows it. Withheld without the inspect role." }
@@ -1368,6 +1374,7 @@ components:
         dbSizeInUse: { type: integer, format: int64, description: The number of bytes in use in the database file. }
         version: { type: string, description: "The etcd version, or empty if the member did not respond." }
         error: { type: string, description: The error. Absent if the member is healthy. }
+        failure: { type: string, description: "Why the request for its status has failed, without the member's name." }
 
     MembersView:
       type: object
@@ -1511,26 +1518,7 @@ components:
       description: The diagnosis IDs of this version. Later versions may add more, so `Reason.id` is not restricted to these values.
       type: string
       x-extensible-enum:
-        [stopped-for-maintenance, unit-masked, unit-unusable, wiped, unit-setup-failed, killed, start-timed-out,
-         start-limit, stopped, changed-since-exit, cloned-host, stray-member,
-         data-dir-not-set, data-dir-missing, rolled-back,
-         wal-inconsistent, wal-corrupt, wal-missing, database-behind-snapshot, data-unreadable, disk-full, disk-failing,
-         database-locked, database-corrupt, corrupt-at-start, suspected-corrupt, diverged, port-in-use,
-         address-not-available, changed, url-mismatch, no-certificate-for-https, wal-dir-is-mount-point, tls-files,
-         name-not-in-initial-cluster, peer-url-not-in-initial-cluster, host-not-found, v2-leftovers, version-too-old,
-         removal-applied-twice, removed, initial-cluster-mismatch, peer-url-mismatch, bootstrap-peers-unreachable,
-         two-clusters, lost-writes, ca-not-reloaded, cluster-id-mismatch, member-id-mismatch, member-not-started,
-         certificate-expired, certificate-authority, certificate-names, tls-rejected, member-stalled, no-quorum,
-         quorum-unknown, corrupt, no-space, member-absent, member-flapping,
-         clock-drift, peer-unreachable, slow-disk, disk-hung, process-frozen, crashed, cpu-starved, overloaded,
-         slow-network, packet-loss, frequent-elections, memory-limit, open-files, disk-free, certificate-expiry,
-         rejected-connections, repeated-warning, failing-requests, settings-rejected, crashed-loading-data,
-         unknown-error, preflight, start-blocked, volume-not-mounted,
-         member-down, member-unknown, other-cluster, no-leader, learner-behind, alarm, mixed-versions,
-         stale-member-list, unit-state, unique-writes, maintenance, rollout-paused, rollout-unfinished, pending-work, agent-setup,
-         agent-down, stale-report, quota-usage, compaction, fragmentation,
-         start-at-boot, restart-pending, json-gateway, v2-data, v2-api-off, data-location, agent-login, backup-errors, backup-age,
-         backup-schedule, guard, slow-stop, voters, defective-version, differences]
+        - stopped
 
     RecoveryAdvice:
       description: |

@@ -92,6 +92,7 @@ public record HealthReport(
      * @param dbSizeInUse the number of bytes in use in the database file
      * @param version the etcd version, or empty if the member did not respond
      * @param error the error, or null if the member is healthy
+     * @param failure why the request for its status has failed, without the member's name; null if it has not
      */
     @Json
     public record MemberHealth(
@@ -106,7 +107,8 @@ public record HealthReport(
             long dbSize,
             long dbSizeInUse,
             String version,
-            @Nullable String error) {}
+            @Nullable String error,
+            @Nullable String failure) {}
 
     /** The health of a single member. */
     public enum MemberVerdict implements WireEnum {

@@ -56,7 +56,13 @@ public record HistoryEntry(
             String startedAt,
             @Nullable String endedAt,
             String requestedBy,
-            String message) {}
+            String message) {
+
+        /** Returns the message with the member's name. A stored result is only text, and may begin with that name. */
+        public String describe() {
+            return (message.startsWith(member + " ") ? "" : member + ": ") + message;
+        }
+    }
 
     public static String shorten(String id) {
         return id.substring(Math.max(0, id.length() - SHORT_ID_LENGTH));

@@ -3,7 +3,9 @@ package io.etcdagent.protocol;
 import io.avaje.jsonb.Json;
 import io.etcdagent.protocol.text.Paragraph;
 import java.util.List;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -17,6 +19,8 @@ import org.jspecify.annotations.Nullable;
  * @param condition what the operator must confirm first, or null if the step always applies
  * @param place the wire name of a {@link Place.Kind}, which is more exact than the target. Null if {@code actions} is
  * @param actions the command as values. Null if the command is already complete for the caller's machine
+ * @param id equal for the steps of several agents that mean the same work, which is then done once
+ * @param template the purpose with its references to the agent's host in braces, or null if it has none
  */
 @Json
 public record NextStep(
@@ -25,7 +29,11 @@ public record NextStep(
         @Nullable Target target,
         @Nullable Condition condition,
         @Nullable String place,
-        @Nullable List<ActionView> actions) {
+        @Nullable List<ActionView> actions,
+        @Nullable String id,
+        @Nullable String template) {
+
+    private static final Pattern OWN_HOST = Pattern.compile("[{]([Tt]his (?:host|member))[}]");
 
     private static final Pattern UNSAFE_NAME_CHARACTER = Pattern.compile("[^\\p{L}\\p{N}._:\\[\\]-]");
 
@@ -128,13 +136,17 @@ public record NextStep(
      * @param lines joined so that each runs only if the previous one has succeeded
      */
     public static NextStep spelled(Step step, List<String> lines) {
+        Matcher ownHost = OWN_HOST.matcher(step.purpose());
+        String template = ownHost.find() ? step.purpose() : null;
         return new NextStep(
-                step.purpose(),
+                ownHost.replaceAll("$1"),
                 lines.isEmpty() ? null : String.join(" && ", lines),
                 Target.of(step.place()),
                 step.condition(),
                 step.place().kind().wireName(),
-                step.actions().stream().map(Action::toView).toList());
+                step.actions().stream().map(Action::toView).toList(),
+                step.id(),
+                template);
     }
 
     /** Returns a step for the agent's own host that is spelled alike on all platforms. */
@@ -165,7 +177,7 @@ public record NextStep(
 
     /** Returns a step of a client, whose command is complete for the caller's machine. */
     public static NextStep forCaller(String purpose, String command) {
-        return new NextStep(purpose, command, null, null, null, null);
+        return new NextStep(purpose, command, null, null, null, null, null, null);
     }
 
     /** Returns the step that remains after a rebuild whose restore tool cannot bump the revision. */
@@ -196,7 +208,7 @@ public record NextStep(
 
     public NextStep on(Place newPlace) {
         String kind = actions == null ? null : newPlace.kind().wireName();
-        return new NextStep(purpose, command, Target.of(newPlace), condition, kind, actions);
+        return new NextStep(purpose, command, Target.of(newPlace), condition, kind, actions, id, template);
     }
 
     /** Returns the place. If the step has none that this version knows, it follows from the target. */
@@ -225,7 +237,7 @@ public record NextStep(
     }
 
     public NextStep onlyIf(@Nullable Condition precondition) {
-        return new NextStep(purpose, command, target, precondition, place, actions);
+        return new NextStep(purpose, command, target, precondition, place, actions, id, template);
     }
 
     /** Returns a copy that is marked as optional or conditional. See {@link Condition#OTHER}. */
@@ -234,41 +246,55 @@ public record NextStep(
     }
 
     public NextStep withPurpose(String newPurpose) {
-        return new NextStep(newPurpose, command, target, condition, place, actions);
+        return new NextStep(newPurpose, command, target, condition, place, actions, id, null);
+    }
+
+    /** Words the step for a reader who is not on the host whose agent has advised it. A command gets its place later. */
+    public NextStep fromHost(String host) {
+        if (template != null) {
+            return withPurpose(OWN_HOST.matcher(template).replaceAll(Matcher.quoteReplacement(host)));
+        }
+        return isManual() && where().isHere() && id == null ? withPurpose("On " + host + ": " + purpose) : this;
     }
 
     /** Returns the step as one line, such as {@code To find the cause, run on etcd-2: etcd-agentctl health}. */
     public String text() {
-        if (command == null) {
+        return text(command);
+    }
+
+    /** Like {@link #text()}, but marks the command, so that {@link Paragraph} does not wrap it. */
+    public String textForTerminal() {
+        return text(command == null ? null : Paragraph.keepTogether(command));
+    }
+
+    private String text(@Nullable String line) {
+        if (line == null) {
             return purpose;
         }
         String where = where().describe().orElse(null);
         if (where == null) {
-            return purpose + ": " + command;
+            return purpose + ": " + line;
         }
         if (purpose.isEmpty()) {
-            return "On " + where + ", run: " + command;
+            return "On " + where + ", run: " + line;
         }
-        return purpose + ", run on " + where + ": " + command;
+        return purpose + ", run on " + where + ": " + line;
     }
 
     /** Returns the steps as one line without a final period. */
     public static String join(List<NextStep> steps) {
-        return steps.stream()
-                .map(NextStep::text)
-                .distinct()
+        return join(steps.stream().map(NextStep::text));
+    }
+
+    private static String join(Stream<String> texts) {
+        return texts.distinct()
                 .reduce((line, text) -> line + (line.endsWith(".") ? " " : ". ") + text)
                 .orElse("");
     }
 
-    /** Like {@link #join}, but marks the commands, so that {@link Paragraph} does not wrap them. */
+    /** Like {@link #join}, with {@link #textForTerminal}. */
     public static String joinForTerminal(List<NextStep> steps) {
-        String text = join(steps);
-        for (NextStep step : steps) {
-            String command = step.command();
-            text = command == null ? text : text.replace(": " + command, ": " + Paragraph.keepTogether(command));
-        }
-        return text;
+        return join(steps.stream().map(NextStep::textForTerminal));
     }
 
     /** Returns whether the step starts an operation of this kind, and has another action after it. */

@@ -15,6 +15,7 @@ import org.jspecify.annotations.Nullable;
  * @param local whether the agent says this about its own host. What it says of others may have been read from etcd
  * @param memberIds the members that it is about; empty if it is about the cluster or the agent
  * @param message one or more complete sentences
+ * @param namedHosts the hosts that the message names, so that a reader of several hosts needs no word on whose it is
  * @param summary for a warning that several hosts can have, a sentence that lacks only "on" and their names
  * @param measurement the value that goes with the summary, with its unit
  * @param logLine the line of etcd's log that shows it, if any. Withheld from callers that may not read the log
@@ -32,6 +33,7 @@ public record Reason(
         boolean local,
         List<String> memberIds,
         String message,
+        @Nullable List<String> namedHosts,
         @Nullable String summary,
         @Nullable String measurement,
         @Nullable String logLine,
@@ -61,6 +63,18 @@ public record Reason(
                 .details(List.of())
                 .next(List.of())
                 .build();
+    }
+
+    /** Returns a value that is equal for the reasons that a screen shows as one, whichever hosts they are from. */
+    public List<String> statement() {
+        return List.of(id, summary == null ? message : summary);
+    }
+
+    /** Says which hosts this is from, unless it names them. */
+    public Reason fromHosts(List<String> hosts) {
+        return namedHosts != null && namedHosts.containsAll(hosts)
+                ? this
+                : withMessage("On " + String.join(", ", hosts) + ": " + message);
     }
 
     public boolean is(DiagnosisId candidate) {

@@ -2,6 +2,7 @@ package io.etcdagent.protocol;
 
 import io.etcdagent.protocol.NextStep.Condition;
 import java.util.List;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 
@@ -10,21 +11,28 @@ import org.jspecify.annotations.Nullable;
  * purpose. The daemon's {@code Spelling} turns a step into the {@link NextStep} that is sent and printed.
  *
  * @param purpose the goal, without final punctuation, such as "To find the cause". It contains no command, and names no
- *     place. It may be empty unless the place is {@link Place#HERE}
+ *     place. It may be empty unless the place is {@link Place#HERE}. It calls the agent's host "{this host}" or "{this
+ *     member}", which a reader of several hosts gets as a name
  * @param actions run in order, each only if the previous one has succeeded. Empty if the purpose describes manual work
  * @param condition what the operator must confirm first, or null if the step always applies
+ * @param id identifies work that is done once, however many hosts advise it. The purpose then names the hosts concerned
  */
 public record Step(
         Place place,
         String purpose,
         List<Action> actions,
-        @Nullable Condition condition) {
+        @Nullable Condition condition,
+        @Nullable String id) {
 
     /** Shows the diagnosis of the local member, and its next step. */
     public static final Step FIND_CAUSE = here("To find the cause", Action.Show.CAUSE);
 
     public Step {
         actions = List.copyOf(actions);
+    }
+
+    public Step(Place place, String purpose, List<Action> actions, @Nullable Condition condition) {
+        this(place, purpose, actions, condition, null);
     }
 
     /** Returns a step for the agent's own host. */
@@ -50,7 +58,7 @@ public record Step(
     }
 
     public Step on(Place newPlace) {
-        return new Step(newPlace, purpose, actions, condition);
+        return new Step(newPlace, purpose, actions, condition, id);
     }
 
     public Step on(String host) {
@@ -63,7 +71,7 @@ public record Step(
     }
 
     public Step onlyIf(@Nullable Condition precondition) {
-        return new Step(place, purpose, actions, precondition);
+        return new Step(place, purpose, actions, precondition, id);
     }
 
     /** Returns a copy with the condition {@link Condition#OTHER}. */
@@ -77,11 +85,17 @@ public record Step(
     }
 
     public Step withActions(List<? extends Action> newActions) {
-        return new Step(place, purpose, List.copyOf(newActions), condition);
+        return new Step(place, purpose, List.copyOf(newActions), condition, id);
+    }
+
+    /** Returns a copy with an {@link #id}, which is made of the kind of work and the hosts that it concerns. */
+    public Step sharedAs(String work, List<String> hosts) {
+        String key = Stream.concat(Stream.of(work), hosts.stream().sorted()).collect(Collectors.joining(" "));
+        return new Step(place, purpose, actions, condition, key);
     }
 
     public Step withPurpose(String newPurpose) {
-        return new Step(place, newPurpose, actions, condition);
+        return new Step(place, newPurpose, actions, condition, id);
     }
 
     /** Returns a copy whose purpose follows a complete sentence. */

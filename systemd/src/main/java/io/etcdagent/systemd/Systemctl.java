@@ -221,7 +221,7 @@ public final class Systemctl {
     private static SystemdException explainFailure(String verb, String subject, String output) {
         String cause = explainCause(output);
         if (output.contains("is masked")) {
-            cause = ": the unit is masked. To unmask it, run: systemctl unmask '" + subject + "'";
+            cause = ": the unit is masked. To unmask it, run 'systemctl unmask " + subject + "'";
         } else if (output.contains("not found") || output.contains("not loaded")) {
             cause = ": unit not found. To list all units, run 'systemctl list-units --all'";
         }

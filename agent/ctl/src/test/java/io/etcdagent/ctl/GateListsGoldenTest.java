@@ -3,6 +3,7 @@ package io.etcdagent.ctl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.GateId;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -38,13 +39,21 @@ class GateListsGoldenTest {
                 Stream.of(GateId.values()).map(gate -> "        - " + gate.wireName() + "\n"));
     }
 
+    @Test
+    void openApi_listsAllDiagnoses() throws IOException {
+        assertGenerated(
+                "protocol/src/main/openapi/etcd-agent.yaml",
+                "^    DiagnosisId:$.*?x-extensible-enum:\n(.*?)^$",
+                Stream.of(DiagnosisId.values()).map(id -> "        - " + id.wireName() + "\n"));
+    }
+
     /** Compares the first group of the pattern with the lines. */
     private static void assertGenerated(String name, String pattern, Stream<String> lines) throws IOException {
         Path file = ROOT.resolve(name);
         String text = Files.readString(file);
         Matcher block =
                 Pattern.compile(pattern, Pattern.MULTILINE | Pattern.DOTALL).matcher(text);
-        assertTrue(block.find(), name + " has no list of gates");
+        assertTrue(block.find(), name + " has no such list");
         String expected = lines.collect(Collectors.joining());
         if (System.getProperty("golden.write") == null) {
             assertEquals(expected, block.group(1), name + " is outdated; run with -Dgolden.write");

@@ -250,6 +250,7 @@ public final class ResponseFixtures {
                     dbSize,
                     dbSizeInUse,
                     version,
+                    error,
                     error);
         }
     }

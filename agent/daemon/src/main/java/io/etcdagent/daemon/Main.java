@@ -113,7 +113,7 @@ public final class Main {
             throws InterruptedException {
         Main main = new Main(environment, out, err, platform);
         if (arguments.length > 1) {
-            return main.failUsage("too many options; see: etcd-agent --help");
+            return main.failUsage("too many options; see 'etcd-agent --help'");
         }
         return switch (arguments.length == 0 ? "" : arguments[0]) {
             case "" -> main.serve();
@@ -125,7 +125,7 @@ public final class Main {
             // This check reports what the agent can read, so it must not have access to additional files.
             case "--check-config" -> main.runCheck(main::checkConfig, /* exportsUnitFiles= */ false);
             case "--check-start" -> main.runCheck(main::checkStart, /* exportsUnitFiles= */ true);
-            default -> main.failUsage("unknown option: " + arguments[0] + "; see: etcd-agent --help");
+            default -> main.failUsage("unknown option: " + arguments[0] + "; see 'etcd-agent --help'");
         };
     }
 
@@ -199,7 +199,7 @@ public final class Main {
                         .unitUser()
                         .filter(CurrentUser::differsFrom)
                         .isPresent()) {
-            return failUsage("only root and etcd's user can check etcd's files; run: sudo etcd-agent --check-config");
+            return failUsage("only root and etcd's user can check etcd's files; run 'sudo etcd-agent --check-config'");
         }
         List<PreflightFinding> findings = new ArrayList<>(runPreflight(report).findings());
         // This command runs outside the agent's sandbox.

@@ -8,7 +8,7 @@ import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /**
- * Wraps text at word boundaries. A word or a command is never broken, so that it can be pasted: one that is too long gets a
+ * Wraps text at word boundaries. A word, a quotation or a marked command is never broken, so that it can be pasted: one that is too long gets a
  * line of its own.
  */
 public final class Paragraph {
@@ -28,10 +28,8 @@ public final class Paragraph {
     /** The indentation of a line, and the columns of a table that precede its text. */
     private static final Pattern MARGIN = Pattern.compile("(.{0,38} {2})(?=\\S)");
 
-    private static final Pattern QUOTED_COMMAND = Pattern.compile("(?<= )'(etcd|systemctl)[^']*'");
-
-    private static final Pattern COMMAND =
-            Pattern.compile("^(etcd-agent|etcdctl |ETCDCTL_|systemctl |journalctl )| && ");
+    /** Text in single quotes. An apostrophe follows a letter, and so begins none. */
+    private static final Pattern QUOTATION = Pattern.compile("(?<= )'[^']*'(?!\\p{L})");
 
     private Paragraph() {}
 
@@ -75,7 +73,9 @@ public final class Paragraph {
         int indent = findIndent(text);
         List<String> lines = new ArrayList<>();
         String line = null;
-        for (String word : BREAK.split(markCommands(text, columns - indent), -1)) {
+        String marked =
+                QUOTATION.matcher(text).replaceAll(quoted -> Matcher.quoteReplacement(keepTogether(quoted.group())));
+        for (String word : BREAK.split(marked, -1)) {
             if (line == null) {
                 line = word;
             } else if (line.isBlank() || fits(line + " " + word, columns)) {
@@ -95,22 +95,5 @@ public final class Paragraph {
         Matcher margin = MARGIN.matcher(Color.render(text, false));
         int width = margin.lookingAt() ? margin.end() : 0;
         return width > HANGING_INDENT ? width : width + HANGING_INDENT;
-    }
-
-    /** Keeps the commands together that are a part of a message, such as that of an exception, and so are not marked. */
-    private static String markCommands(String text, int columns) {
-        String marked = QUOTED_COMMAND
-                .matcher(text)
-                .replaceAll(quoted -> Matcher.quoteReplacement(keepTogether(quoted.group())));
-        int colon = marked.lastIndexOf(": ");
-        String tail = marked.substring(colon + 1).stripLeading();
-        // The colon of a label, such as "Next:", has no word before it. A message ends without a period after a
-        // command.
-        boolean mayBeCommand = colon > 0
-                && marked.substring(0, colon).strip().contains(" ")
-                && !Color.render(tail, false).endsWith(".");
-        return mayBeCommand && (fits(tail, columns) || COMMAND.matcher(tail).find())
-                ? marked.substring(0, colon + 2) + keepTogether(tail)
-                : marked;
     }
 }

@@ -56,7 +56,10 @@ public record PemFile(Path path, ContentReader reader, UnaryOperator<String> acc
 
     /** Creates an instance with the default message for permission failures. */
     public PemFile(Path path) {
-        this(path, Files::readAllBytes, file -> "permission denied. Check: ls -l " + ShellWords.quote(file));
+        this(
+                path,
+                Files::readAllBytes,
+                file -> "permission denied. Check it with 'ls -l " + ShellWords.quote(file) + "'");
     }
 
     /** Returns the certificates in the file. The list is never empty. */

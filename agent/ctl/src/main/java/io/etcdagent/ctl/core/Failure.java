@@ -84,8 +84,8 @@ public record Failure(
                 || (e instanceof AgentUnreachableException unreachable
                         && unreachable.reason() == Reason.PERMISSION_DENIED);
         return denied && host.ssh().isPresent()
-                ? Optional.of("Over SSH, sudo is used if it allows this without a password: etcd-agentctl "
-                        + StdioBridge.COMMAND)
+                ? Optional.of("Over SSH, sudo is used if it allows this without a password: 'etcd-agentctl "
+                        + StdioBridge.COMMAND + "'.")
                 : Optional.empty();
     }
 

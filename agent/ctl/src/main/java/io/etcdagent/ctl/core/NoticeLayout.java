@@ -1,15 +1,14 @@
 package io.etcdagent.ctl.core;
 
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.ctl.terminal.Text;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.text.Color;
-import io.etcdagent.protocol.text.Paragraph;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -26,7 +25,6 @@ import java.util.stream.Stream;
 public final class NoticeLayout {
 
     private static final String INDENT = "  ";
-    private static final Pattern CAPITALIZED_WORD = Pattern.compile("[A-Z][a-z]+\\b");
 
     private NoticeLayout() {}
 
@@ -45,8 +43,7 @@ public final class NoticeLayout {
         if (causes.size() != 1) {
             return format(notice, color, gates);
         }
-        String summary =
-                notice.summary().replaceFirst("\\.$", ": ") + causes.get(0).evidence();
+        String summary = Text.continueSentence(notice.summary(), causes.get(0).evidence());
         Notice joined = new Notice(summary, notice.details(), notice.next())
                 .withDetails(Stream.ofNullable(causes.get(0).remedy()).toList());
         return format(joined, color, List.of(), gates);
@@ -137,35 +134,21 @@ public final class NoticeLayout {
     /** Formats the commands to run next, without duplicates. */
     public static List<String> formatNextSteps(List<NextStep> steps) {
         List<String> texts =
-                steps.stream().map(NoticeLayout::describe).distinct().toList();
+                steps.stream().map(NextStep::textForTerminal).distinct().toList();
         if (texts.size() <= 1) {
-            return texts.stream().map(text -> "Next: " + decapitalize(text)).toList();
+            return texts.stream()
+                    .map(text -> "Next: " + Text.decapitalize(text))
+                    .toList();
         }
         return Stream.concat(Stream.of("Next:"), indent(texts).stream()).toList();
     }
 
     /** Formats steps as the items of a list. */
     public static List<String> formatSteps(List<NextStep> steps) {
-        return indent(steps.stream().map(NoticeLayout::describe).toList());
-    }
-
-    /** Returns the text of a step, which ends with its command if it has one. */
-    private static String describe(NextStep step) {
-        String text = step.text();
-        String command = step.command();
-        return command == null
-                ? text
-                : text.substring(0, text.length() - command.length()) + Paragraph.keepTogether(command);
+        return indent(steps.stream().map(NextStep::textForTerminal).toList());
     }
 
     public static List<String> indent(List<String> lines) {
         return lines.stream().map(line -> INDENT + line).toList();
-    }
-
-    /** Lowercases the first letter, unless it starts an acronym such as NOSPACE. */
-    private static String decapitalize(String text) {
-        return CAPITALIZED_WORD.matcher(text).lookingAt()
-                ? Character.toLowerCase(text.charAt(0)) + text.substring(1)
-                : text;
     }
 }

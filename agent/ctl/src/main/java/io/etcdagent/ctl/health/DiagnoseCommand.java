@@ -50,10 +50,7 @@ public final class DiagnoseCommand implements HostCommand {
                     : Color.YELLOW.apply(other);
             lines.add(label + ' ' + reason.id() + ": " + reason.message());
             addLabeled("  Log:      ", Stream.ofNullable(reason.logLine()).toList(), lines);
-            List<String> details = reason.details().stream()
-                    .filter(detail -> !reason.message().contains(detail))
-                    .toList();
-            addLabeled("  Details:  ", details, lines);
+            addLabeled("  Details:  ", reason.details(), lines);
             addLabeled("  Caution:  ", Stream.ofNullable(reason.caution()).toList(), lines);
             lines.addAll(NoticeLayout.formatSteps(steps.apply(reason.next().stream()
                     .filter(step -> !report.next().contains(step))

@@ -286,19 +286,13 @@ public final class HealthCommands {
                 case UNHEALTHY, ROLLED_BACK, OTHER_CLUSTER ->
                     lines.add(subject + " is unhealthy: got unhealthy result from " + endpoint);
                 case UNREACHABLE, UNSTARTED -> {
-                    String error = member.error();
                     lines.add("failed to check the health of " + subject + " on " + endpoint + ": "
-                            + (error == null ? "no response" : stripMemberAndUrl(error, endpoint)));
+                            + Objects.requireNonNullElse(member.failure(), "no response"));
                     lines.add(subject + " is unreachable: [" + endpoint + "] are all unreachable");
                 }
             }
         }
         lines.add("cluster is " + overallVerdict(report).wireName());
         return lines;
-    }
-
-    /** Reduces an error to its cause, because the classic format already names the member and the URL. */
-    private static String stripMemberAndUrl(String error, String endpoint) {
-        return error.replaceFirst("^.*? is unreachable: ", "").replace(" (" + endpoint + ')', "");
     }
 }

@@ -36,7 +36,6 @@ import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
-import java.util.Objects;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -129,10 +128,7 @@ final class HealthScreen {
     /** Shows as many warnings as fit. The first may take more rows, because the next step is about it. */
     private List<String> showWarnings(RowBudget budget) {
         Collection<List<Reason>> groups = reasons(Impact.WARNING)
-                .collect(Collectors.groupingBy(
-                        reason -> Objects.requireNonNullElse(reason.summary(), reason.message()),
-                        LinkedHashMap::new,
-                        Collectors.toList()))
+                .collect(Collectors.groupingBy(Reason::statement, LinkedHashMap::new, Collectors.toList()))
                 .values();
         List<String> lines = new ArrayList<>();
         int shown = 0;

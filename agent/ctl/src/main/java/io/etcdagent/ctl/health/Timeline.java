@@ -251,7 +251,7 @@ final class Timeline {
                 Instant.parse(part.startedAt()),
                 formatDuration(part.startedAt(), part.endedAt(), now),
                 HistoryEntry.shorten(Objects.requireNonNullElse(part.operationId(), "")),
-                (part.message().startsWith(part.member() + " ") ? "" : part.member() + ": ") + part.message(),
+                part.describe(),
                 otherCommand ? "(by " + part.requestedBy() + ")" : "",
                 "");
     }

@@ -25,10 +25,8 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.regex.Matcher;
 import java.util.stream.Stream;
 
 /** Combines the health reports of several hosts. Without a quorum, only each host knows its own cause. */
@@ -119,13 +117,13 @@ public final class HealthSummary {
         List<Reason> reasons =
                 new ArrayList<>(ctl.steps(witness.getKey()).apply(base).reasons());
         reasons.removeIf(reason -> reason.local() || isSuperseded(reason));
-        Map<List<Object>, Reason> firstByText = new HashMap<>();
+        Map<List<Object>, Reason> firstByStatement = new HashMap<>();
         Map<Reason, List<String>> hostsByReason = new LinkedHashMap<>();
         reports.forEach((host, report) -> {
             List<Reason> all = report.reasons().stream()
                     .map(reason -> reason.withNext(ctl.steps(host)
                             .apply(reason.next().stream()
-                                    .map(step -> nameHost(step, host))
+                                    .map(step -> step.fromHost(host.name()))
                                     .toList())))
                     .toList();
             for (Reason reason : all) {
@@ -140,7 +138,8 @@ public final class HealthSummary {
                     // The screen joins the warnings that have a summary.
                     boolean joinable = reason.summary() == null && (reason.is(Impact.WARNING) || !reason.local());
                     Reason first = joinable
-                            ? firstByText.computeIfAbsent(List.of(reason.rank(), reason.message()), key -> reason)
+                            ? firstByStatement.computeIfAbsent(
+                                    List.of(reason.rank(), reason.statement()), key -> reason)
                             : reason;
                     hostsByReason
                             .computeIfAbsent(first, key -> new ArrayList<>())
@@ -151,8 +150,7 @@ public final class HealthSummary {
         // Within a rank, what concerns the whole cluster comes first, and then a host's word about itself.
         List<Reason> merged = new ArrayList<>(
                 reasons.stream().filter(reason -> reason.memberIds().isEmpty()).toList());
-        hostsByReason.forEach((reason, hosts) ->
-                (reason.local() ? merged : reasons).add(reason.withMessage(prefixHosts(hosts, reason.message()))));
+        hostsByReason.forEach((reason, hosts) -> (reason.local() ? merged : reasons).add(reason.fromHosts(hosts)));
         return Stream.concat(merged.stream(), reasons.stream())
                 .distinct()
                 .sorted(Comparator.comparing(Reason::impact).thenComparingInt(Reason::rank));
@@ -199,29 +197,13 @@ public final class HealthSummary {
                                         && !ownReasons(reports.get(other)).isEmpty());
                 boolean redundant =
                         secondHand || superseded || (known && (answered || repeated || isPlannedThere(step, task)));
-                if (!redundant
-                        && findSharedWork(step, host).map(sharedWork::add).orElse(true)) {
-                    steps.addAll(remote.apply(List.of(nameHost(step, host))));
+                if (!redundant && (step.id() == null || sharedWork.add(step.id()))) {
+                    steps.addAll(remote.apply(List.of(step.fromHost(host.name()))));
                 }
             }
         }
         steps.sort(Comparator.comparing(step -> step.condition() == Condition.QUORUM_LOST));
         return steps;
-    }
-
-    /** Returns a key for work that is done once, however many hosts advise it. */
-    private static Optional<String> findSharedWork(NextStep step, AgentHost host) {
-        if (step.isManual()) {
-            // A text that names its own host, such as one end of a link, means the same wherever it comes from.
-            return Optional.of(step.purpose())
-                    .filter(text -> tokenize(text).stream().anyMatch(host::isKnownAs));
-        }
-        // Each host has its own endpoints and certificates in this command.
-        return RemoteSteps.actions(step).stream()
-                .filter(action -> action.type().equals(ActionView.ETCDCTL))
-                .flatMap(action -> action.arguments().stream())
-                .filter("move-leader"::equals)
-                .findFirst();
     }
 
     /** Returns whether the step is an alternative for other hosts, each of which has it in its own first step. */
@@ -234,25 +216,6 @@ public final class HealthSummary {
                                         .limit(1)
                                         .anyMatch(own -> own.where().isHere()
                                                 && RemoteSteps.actions(own).containsAll(task.actions())));
-    }
-
-    /** Rewords a step for a reader who is not on its host. A command gets its place from {@link RemoteSteps}. */
-    private static NextStep nameHost(NextStep step, AgentHost host) {
-        NextStep named = step.withPurpose(
-                step.purpose().replaceAll("[Tt]his (host|member)", Matcher.quoteReplacement(host.name())));
-        return step.isManual() && step.where().isHere()
-                ? named.withPurpose(prefixHosts(List.of(host.name()), named.purpose()))
-                : named;
-    }
-
-    /** Says which hosts a text is from, unless it names them. */
-    private static String prefixHosts(List<String> hosts, String text) {
-        return tokenize(text).containsAll(hosts) ? text : "On " + String.join(", ", hosts) + ": " + text;
-    }
-
-    /** Splits at spaces only, so that a name within a path or a URL is no token. */
-    private static List<String> tokenize(String text) {
-        return List.of(text.split("[.,:;]?(\\s+|$)"));
     }
 
     /** What a step does, and on which of the listed hosts. */

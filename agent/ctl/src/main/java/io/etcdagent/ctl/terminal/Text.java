@@ -5,10 +5,13 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
+import java.util.regex.Pattern;
 import org.jspecify.annotations.Nullable;
 
 /** Formatting helpers for names, durations and optional text. */
 public final class Text {
+
+    private static final Pattern CAPITALIZED_WORD = Pattern.compile("[A-Z][a-z]+\\b");
 
     private Text() {}
 
@@ -54,5 +57,17 @@ public final class Text {
     public static String question(String verb, List<String> members, boolean ifRequired) {
         return verb + " " + String.join(", ", members) + (members.size() > 1 ? ", one at a time" : "")
                 + (ifRequired ? ", if required?" : "?");
+    }
+
+    /** Lowercases the first letter, unless it starts an acronym such as NOSPACE. */
+    public static String decapitalize(String text) {
+        return CAPITALIZED_WORD.matcher(text).lookingAt()
+                ? Character.toLowerCase(text.charAt(0)) + text.substring(1)
+                : text;
+    }
+
+    /** Replaces a sentence's period with a colon and more text. */
+    public static String continueSentence(String sentence, String more) {
+        return sentence.replaceFirst("\\.$", ": ") + more;
     }
 }

@@ -116,8 +116,8 @@ class RemoteStepsTest {
     @Test
     void apply_stepWithoutActions_staysAsItIs() {
         NextStep spelled = UNIT.here("If the old host returns, run there", Operate.LEAVE);
-        NextStep leave =
-                new NextStep(spelled.purpose(), spelled.command(), spelled.target(), spelled.condition(), null, null);
+        NextStep leave = new NextStep(
+                spelled.purpose(), spelled.command(), spelled.target(), spelled.condition(), null, null, null, null);
 
         assertEquals(leave.text(), apply(leave, E1));
     }

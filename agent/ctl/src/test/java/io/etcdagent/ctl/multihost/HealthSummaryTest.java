@@ -70,7 +70,7 @@ class HealthSummaryTest {
     @Test
     void merge_alternativeForOtherHost_isKeptUnlessThatHostPlansIt() throws CommandException {
         Step start = Steps.START.withPurpose("Unless restored");
-        Step other = Steps.START.withPurpose("If this host was restored").optional();
+        Step other = Steps.START.withPurpose("If {this host} was restored").optional();
 
         assertEquals(
                 List.of(
@@ -87,7 +87,7 @@ class HealthSummaryTest {
     @Test
     void merge_otherHostEnablesAndStarts_dropsAlternative() throws CommandException {
         Step start = Step.here("To start it", Control.ENABLE, Operate.START);
-        Step other = Steps.START.withPurpose("If this host was restored").optional();
+        Step other = Steps.START.withPurpose("If {this host} was restored").optional();
 
         assertEquals(
                 List.of("To start it, run on e2", "To start it, run on e1"),
@@ -96,7 +96,7 @@ class HealthSummaryTest {
 
     @Test
     void merge_bothEndsOfLostLink_advisesRepairAndTransferOnce() throws CommandException {
-        Step repair = Step.manual("Repair the network between e1 and e2");
+        Step repair = Step.manual("Repair the network between e1 and e2").sharedAs("repair-link", List.of("e1", "e2"));
 
         assertEquals(
                 List.of("Repair the network between e1 and e2", "To move the leader, run on e2"),
@@ -106,7 +106,9 @@ class HealthSummaryTest {
     private static Step moveLeader(String endpoint) {
         Etcdctl command =
                 new Etcdctl(List.of(Map.entry("endpoints", endpoint)), null, List.of("move-leader", "3"), List.of());
-        return Step.here("To move the leader", command).optional();
+        return Step.here("To move the leader", command)
+                .sharedAs("move-leader", List.of())
+                .optional();
     }
 
     private static List<String> withoutCommands(List<String> steps) {

@@ -81,7 +81,7 @@ public record ConfigReport(
     private static ConfigProblem unknownSetting(String variable) {
         return ConfigProblem.warning(
                 variable + " is ignored, because it is not a setting of this version",
-                "Correct or delete it; see: etcd-agent --help");
+                "Correct or delete it; see 'etcd-agent --help'");
     }
 
     /** Returns how etcd runs, or empty if those settings are invalid. */
@@ -180,8 +180,8 @@ public record ConfigReport(
             problems.add(ConfigProblem.warning(
                     "The TLS listener's private key " + key
                             + " is world-readable, so any local user can impersonate this agent",
-                    "Replace the key if it may have been exposed. To restrict access, run: chmod o= "
-                            + ShellWords.quote(key)));
+                    "Replace the key if it may have been exposed. To restrict access, run 'chmod o= "
+                            + ShellWords.quote(key) + "'"));
         }
         problems.addAll(ConfigWarnings.checkCaCertificates(
                 CertificateFile.read(listener.files().clientCa()), now));

@@ -42,7 +42,7 @@ public class MemberData {
     public DataState check(long maxDbSize) {
         if (directory.isEmpty()) {
             return new DataState.Immovable(
-                    UNKNOWN_DIRECTORY, "To see the detected settings, run: etcd-agent --check-config");
+                    UNKNOWN_DIRECTORY, "To see the detected settings, run 'etcd-agent --check-config'");
         }
         List<Path> paths;
         try {
@@ -57,7 +57,7 @@ public class MemberData {
             return new DataState.Movable(paths, directory.get().usableSpace(), requiredBytes);
         } catch (IOException e) {
             return new DataState.Immovable(
-                    "cannot determine the free disk space: " + e, "To check the disks, run: df -h");
+                    "cannot determine the free disk space: " + e, "To check the disks, run 'df -h'");
         }
     }
 

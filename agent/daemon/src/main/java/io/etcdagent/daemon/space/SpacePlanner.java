@@ -160,7 +160,7 @@ public final class SpacePlanner {
                 && quotas.alarmed().stream().noneMatch(cluster::isLocal)) {
             return List.of(Step.at(
                     placeOf(unmeasured.get()),
-                    "To check that member's quota, which this host cannot read",
+                    "To check that member's quota, which {this host} cannot read",
                     Show.CAUSE));
         }
         return keepsHistory()

@@ -183,7 +183,19 @@ public final class ClusterFixture {
     /** Returns the entry of a healthy leader in a health report. */
     public static MemberHealth healthyLeader(int number) {
         return new MemberHealth(
-                id(number).hex(), "m" + number, null, MemberVerdict.HEALTHY, true, false, 100, 90, 9, 8, "3.5.9", null);
+                id(number).hex(),
+                "m" + number,
+                null,
+                MemberVerdict.HEALTHY,
+                true,
+                false,
+                100,
+                90,
+                9,
+                8,
+                "3.5.9",
+                null,
+                null);
     }
 
     public static URI peerUrl(int number) {

@@ -65,6 +65,8 @@ public final class RetryNextSteps {
                 null,
                 condition.orElse(null),
                 Place.Kind.HERE.wireName(),
-                List.of(action)));
+                List.of(action),
+                null,
+                null));
     }
 }

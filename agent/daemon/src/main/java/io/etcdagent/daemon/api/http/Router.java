@@ -161,7 +161,8 @@ public final class Router {
         String id = HexFormat.of().toHexDigits(random.nextInt());
         log.error("Internal error {} while handling {} {}", id, request.method(), request.target(), failure);
         return ProblemType.INTERNAL_ERROR.toProblem("Internal error (ID " + id
-                + "). This is a bug in the agent. For details: journalctl -u etcd-agent | grep -A 30 " + id);
+                + "). This is a bug in the agent. For details, run 'journalctl -u etcd-agent | grep -A 30 " + id
+                + "'.");
     }
 
     /** Writes the audit line for a mutating or denied request, before the response is returned for sending. */

@@ -277,7 +277,7 @@ public final class HealthMonitor implements AutoCloseable {
         }
         if (lastFailed >= sequence) {
             throw new HealthCheckException(
-                    "The health check failed with an internal error. See: journalctl -u etcd-agent -n 50");
+                    "The health check failed with an internal error. See 'journalctl -u etcd-agent -n 50'.");
         }
         return false;
     }

@@ -54,7 +54,7 @@ public final class Steps {
             .withReason("damaged database"));
 
     public static final Step LEAVE =
-            Step.here("To retire this host", Operate.LEAVE).optional();
+            Step.here("To retire {this host}", Operate.LEAVE).optional();
 
     /** Points to the plan, because the commands and their order depend on the state of the whole cluster. */
     public static final Step SHOW_PEER_URL_UPDATE =

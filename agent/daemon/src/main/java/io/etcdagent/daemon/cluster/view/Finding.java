@@ -359,6 +359,17 @@ public record Finding(
                 + ".";
     }
 
+    /** Returns the hosts that {@link #describeWithSource} names. */
+    public List<String> namedHosts(ClusterView view) {
+        String template = symptom.template();
+        return Stream.concat(
+                        Stream.of(member).filter(id -> template.contains("{member}") || isReported()),
+                        peers.stream().filter(id -> template.contains("{peers}")))
+                .map(id -> name(id, view))
+                .distinct()
+                .toList();
+    }
+
     /** Describes a change on this host with its old and new values, as complete sentences. */
     public String describeValues(ClusterView view) {
         return "Changed on " + name(member, view) + " since it last worked: " + String.join(" ", clues.details());

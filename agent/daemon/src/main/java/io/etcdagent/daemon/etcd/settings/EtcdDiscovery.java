@@ -86,20 +86,20 @@ public final class EtcdDiscovery {
         if (service.loadState().equals("masked")) {
             return unknownMember(
                     unit + " is masked, so it cannot be started and its settings cannot be read",
-                    "Set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent, or run: systemctl unmask "
-                            + ShellWords.quote(unit.value()));
+                    "Set ETCD_AGENT_ENDPOINT in /etc/default/etcd-agent, or run 'systemctl unmask "
+                            + ShellWords.quote(unit.value()) + "'");
         }
         if (service.loadState().equals("not-found") || service.command().argv().isEmpty()) {
             return unknownMember(
                     unit + " does not exist or has no ExecStart= (" + service.loadState() + ")",
-                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see systemctl list-units --all), unless kubeadm runs it. Then run: /usr/libexec/etcd-agent/etcd-agent-adapt");
+                    "Set ETCD_AGENT_UNIT in /etc/default/etcd-agent to the unit that runs etcd (see 'systemctl list-units --all'), unless kubeadm runs it. Then run: /usr/libexec/etcd-agent/etcd-agent-adapt");
         }
         Reading reading = read(service, deployment, service.mainPid());
         Optional<String> proxy = reading.command().proxyCommand();
         if (proxy.isPresent()) {
             return unknownMember(
                     unit + " runs etcd's " + proxy.get() + ", not a member, so its endpoint forwards to other hosts",
-                    "The agent is needed only on hosts that run a member. To disable it: systemctl disable --now etcd-agent");
+                    "The agent is needed only on hosts that run a member. To disable it, run 'systemctl disable --now etcd-agent'");
         }
         Optional<EtcdSettings> runningSettings = reading.runningSettings();
         // While the settings of the process are known, a gap affects only the next start.

@@ -56,7 +56,7 @@ final class DataRows extends Rows {
                                                     "To remove the member",
                                                     state.member().get()),
                                             "remove the member")
-                                    .afterSentence("NOSPACE blocks the replacement while this member is listed."))
+                                    .afterSentence("NOSPACE blocks the replacement while {this member} is listed."))
                     : readLog();
         }
         Quota quota = state.host().config().map(LocalMember::quota).orElse(Quota.UNKNOWN);
@@ -97,8 +97,8 @@ final class DataRows extends Rows {
                     accept.withPurpose("Once the cluster has the data that you want"));
         }
         if (canKeepUniqueWrites()) {
-            return keepLocalWritesOr(
-                    accept.withPurpose("To give up this member's writes instead, and continue with the restored data"));
+            return keepLocalWritesOr(accept.withPurpose(
+                    "To give up {this member}'s writes instead, and continue with the restored data"));
         }
         if (state.uniqueWrites().level() == Level.CERTAIN
                 || (target.mayLackLocalWrites() && state.data() == Data.USABLE)) {

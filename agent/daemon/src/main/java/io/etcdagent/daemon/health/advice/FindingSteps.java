@@ -174,7 +174,8 @@ public record FindingSteps(
                         "Repair the link, or raise heartbeat-interval and election-timeout. To measure it", "-c 5"));
             case FLAPPING ->
                 List.of(Step.manual("Check the network link and the load of " + names(List.of(finding.member()))
-                        + ". Before etcd 3.5, ETCD_PRE_VOTE=true keeps such a member from forcing elections"));
+                                + ". Before etcd 3.5, ETCD_PRE_VOTE=true keeps such a member from forcing elections")
+                        .sharedAs("steady-member", hosts(List.of(finding.member()))));
             case ELECTIONS ->
                 List.of(Step.manual("Check the network, and that election-timeout is ten round trips or more"));
             case MEMORY -> List.of(there("Raise the limit or reduce the load. To see the limit", Control.MEMORY_LIMIT));
@@ -198,6 +199,7 @@ public record FindingSteps(
                 .anyMatch(end -> cluster.liveness(end) == Liveness.UNKNOWN);
         Step first = silent
                 ? Step.manual("Repair the network or the firewalls between " + Place.joinNames(hosts(ends)))
+                        .sharedAs("repair-link", hosts(ends))
                 : at(others, Step.FIND_CAUSE);
         Optional<Step> second = moveLeader("So that all members serve meanwhile")
                 .or(() -> Optional.of(there("If that shows no cause, etcd's log may. To read it", Control.LOG))
@@ -303,8 +305,9 @@ public record FindingSteps(
                 .distinct()
                 .toList();
         return List.of(
-                Step.manual(
-                        "Allow TCP port " + finding.detail().number() + " in the firewalls of " + names(ends) + cause),
+                Step.manual("Allow TCP port " + finding.detail().number() + " in the firewalls of " + names(ends)
+                                + cause)
+                        .sharedAs("allow-port-" + finding.detail().number(), hosts(ends)),
                 at(
                                 ends,
                                 Step.here(
@@ -346,12 +349,13 @@ public record FindingSteps(
                 .filter(member -> !cluster.rolledBackMembers().containsKey(member.id()))
                 .min(Comparator.comparing(member -> !cluster.isServing(member)))
                 .map(voter -> Step.here(
-                        aim + ", make " + names(List.of(voter.id())) + " the leader",
-                        EtcdctlCommand.of(endpoints, config)
-                                .with(
-                                        "--command-timeout=30s",
-                                        "move-leader",
-                                        voter.id().hex())));
+                                aim + ", make " + names(List.of(voter.id())) + " the leader",
+                                EtcdctlCommand.of(endpoints, config)
+                                        .with(
+                                                "--command-timeout=30s",
+                                                "move-leader",
+                                                voter.id().hex()))
+                        .sharedAs("move-leader", List.of()));
     }
 
     private Step there(String purpose, Action... actions) {

@@ -151,10 +151,10 @@ final class HostRows extends Rows {
         }
         return Plan.of(
                 RepairAction.START,
-                start.withPurpose("To start the member, unless this host was restored from a snapshot"),
+                start.withPurpose("To start the member, unless {this host} was restored from a snapshot"),
                 Steps.START
                         .withPurpose(
-                                "If this host was restored, its vote could erase writes. To start first those that were not")
+                                "If {this host} was restored, its vote could erase writes. To start first those that were not")
                         .on(hosts(stopped))
                         .optional());
     }

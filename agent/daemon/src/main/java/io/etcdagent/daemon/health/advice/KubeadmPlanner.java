@@ -173,7 +173,7 @@ final class KubeadmPlanner {
                                 .limit(1)
                                 .toList())));
         steps.add(Step.here(
-                "Then, to add this member again",
+                "Then, to add {this member} again",
                 onThisHost,
                 new Shell("kubeadm join phase etcd-join --control-plane --node-name "
                         + ShellWords.quote(config.settings().name().value()) + " --apiserver-advertise-address "

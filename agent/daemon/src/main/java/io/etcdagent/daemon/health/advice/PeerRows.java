@@ -96,7 +96,7 @@ final class PeerRows extends Rows {
             // A join replaces only its own host's member, and needs all others.
             plan = state.process() == ProcessState.DOWN
                     ? plan.or(remove(
-                            "If that host must join too, first remove this host's member",
+                            "If that host must join too, first remove {this host}'s member",
                             state.member().get(),
                             Condition.LOSS_ACCEPTED))
                     : plan.or(Step.here("If that host must join too, first stop etcd here", Control.STOP)
@@ -154,7 +154,7 @@ final class PeerRows extends Rows {
         return Plan.manualFix(
                 members.stream().allMatch(member -> target.liveness(member) == Liveness.UNKNOWN)
                         ? Step.manual(
-                                "Other members work, but this host cannot reach them. Check the network, and the firewalls for "
+                                "Other members work, but {this host} cannot reach them. Check the network, and the firewalls for "
                                         + describePorts())
                         : Step.here(
                                 "Other members work, but this agent cannot query them. Check their client URLs, their client ports and their certificates. To see what it uses",

@@ -62,11 +62,11 @@ final class PeerUrlPlanner extends Rows {
 
     private Plan unlessClone(Plan move) {
         Step stop = Step.here(
-                "The member's listed peer URL accepts connections. If this host is a clone, stop its etcd",
+                "The member's listed peer URL accepts connections. If {this host} is a clone, stop its etcd",
                 Control.STOP);
         Step update = move.steps().get(move.steps().size() - 1);
         return Plan.manualFix(stop)
-                .or(update.withPurpose("If no other host runs this member, apply its new peer URL")
+                .or(update.withPurpose("If no other host runs {this member}, apply its new peer URL")
                         .optional());
     }
 

@@ -67,7 +67,7 @@ final class QuorumRows extends Rows {
             // Waiting cannot help here. Only its own host can tell whether a running member still has its files.
             List<Member> others = otherVoters().isEmpty() ? unlistedMembers() : otherVoters();
             plan = (others.isEmpty() ? Plan.of(RepairAction.REBUILD) : askHosts("To check the remaining data", others))
-                    .or(rebuild("There is no quorum without this member"));
+                    .or(rebuild("There is no quorum without {this member}"));
         } else if (otherVoters().isEmpty()) {
             plan = reviveSoleVoter();
         } else {
@@ -125,7 +125,7 @@ final class QuorumRows extends Rows {
         if (silent.size() == 1 && hasUnusablePeerUrl(silent.get(0))) {
             return Plan.manualFix(Step.manual("The quorum needs the added member, whose peer URL "
                     + silent.get(0).peerUrls().get(0)
-                    + " leads to this host. If that is intended, start its etcd"));
+                    + " leads to {this host}. If that is intended, start its etcd"));
         }
         Optional<Finding> cause = findings.quorumLossCause();
         if (cause.isPresent()) {
@@ -255,7 +255,7 @@ final class QuorumRows extends Rows {
                 place,
                 introduction + " preview a rebuild from "
                         + (source.backup().isPresent() ? "a backup" : "the surviving data") + " (revision "
-                        + source.revision() + " on this host)",
+                        + source.revision() + " on {this host})",
                 source.backup());
     }
 }

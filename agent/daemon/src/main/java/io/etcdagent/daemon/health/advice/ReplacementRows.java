@@ -44,7 +44,7 @@ final class ReplacementRows extends Rows {
                     .map(lost -> Plan.of(
                                     RepairAction.JOIN,
                                     Steps.replace(target, lost)
-                                            .withPurpose("If this host succeeds the one at "
+                                            .withPurpose("If {this host} succeeds the one at "
                                                     + UrlHost.of(lost.peerUrls().get(0))
                                                     + ", which is permanently lost"))
                             .or(correct.afterClause("Otherwise").optional()))

@@ -137,10 +137,11 @@ abstract class Rows {
 
     List<Step> keepLocalWrites() {
         return List.of(
-                Step.here("To keep this member's writes and lose the cluster's later ones", Control.STOP)
+                Step.here("To keep {this member}'s writes and lose the cluster's later ones", Control.STOP)
                         .on(hosts(target.servingVoters()))
                         .optional(),
-                Steps.previewRebuild(Place.HERE, "To rebuild from this member once those are stopped", Optional.empty())
+                Steps.previewRebuild(
+                                Place.HERE, "To rebuild from {this member} once those are stopped", Optional.empty())
                         .asSequel());
     }
 
@@ -162,7 +163,7 @@ abstract class Rows {
     Step withConsent(Step step, String action) {
         if (state.uniqueWrites().level() != Level.NONE) {
             String writes = state.uniqueWrites().level() == Level.CERTAIN ? "the writes" : "any writes";
-            return step.withPurpose("To give up " + writes + " that only this host has, and " + action)
+            return step.withPurpose("To give up " + writes + " that only {this host} has, and " + action)
                     .onlyIf(Condition.LOSS_ACCEPTED);
         }
         return state.needsNewData()

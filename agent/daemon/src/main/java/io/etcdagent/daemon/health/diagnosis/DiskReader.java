@@ -79,8 +79,8 @@ public final class DiskReader {
             } catch (NoSuchFileException ignored) {
                 // The directory listing below shows what is missing.
             } catch (AccessDeniedException e) {
-                walError = Optional.of("permission denied on " + e.getFile() + ". Run: ls -ln "
-                        + ShellWords.quote(String.valueOf(e.getFile())));
+                walError = Optional.of("permission denied on " + e.getFile() + ". Run 'ls -ln "
+                        + ShellWords.quote(String.valueOf(e.getFile())) + "'.");
             } catch (IOException e) {
                 walError = Optional.of(String.valueOf(e.getMessage()));
             }

@@ -583,8 +583,8 @@ record Evidence(
     private String explainWorkingDirectory() {
         return localConfig
                 .map(config -> ShellWords.quote(config.settings().workingDirectory()))
-                .map(path ->
-                        " To create WorkingDirectory= for the unit's user: mkdir " + path + " && chown -h USER " + path)
+                .map(path -> " To create WorkingDirectory= for the unit's user, run 'mkdir " + path
+                        + " && chown -h USER " + path + "'.")
                 .orElse("");
     }
 }

@@ -73,7 +73,7 @@ public record EvidenceCollector(
         List<String> skippedChecks = new ArrayList<>();
         Optional<LocalMember> member = localMember.get();
         if (member.isEmpty()) {
-            skippedChecks.add("Cannot determine etcd's settings and data directory. Run: etcd-agent --check-config");
+            skippedChecks.add("Cannot determine etcd's settings and data directory. Run 'etcd-agent --check-config'.");
         }
         if (observation.unit().isEmpty()) {
             skippedChecks.add("Cannot read the unit state: " + observation.unitFailureMessage());

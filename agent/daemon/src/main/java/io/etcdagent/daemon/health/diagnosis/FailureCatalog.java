@@ -411,7 +411,7 @@ final class FailureCatalog {
                     .logPatterns("illegal v2store content")
                     .describe("This etcd version cannot start because the WAL of {member} contains v2 API data.")
                     .explain("etcd 3.6 removed the v2 store and rejects data that it cannot migrate.")
-                    .manualStep("Reinstall the previous etcd version on this host, which can use the existing data.")
+                    .manualStep("Reinstall the previous etcd version on {this host}, which can use the existing data.")
                     .thenRetry()
                     .build(
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide)."),
@@ -868,7 +868,7 @@ final class FailureCatalog {
                         .filter(local ->
                                 local.sharesPeerUrl(original) || local.name().equals(original.name()))
                         .isPresent()) {
-            steps.add(Step.here("Give this host its own name and addresses in etcd's settings", Control.SETTINGS));
+            steps.add(Step.here("Give {this host} its own name and addresses in etcd's settings", Control.SETTINGS));
         }
         return steps;
     }

@@ -394,6 +394,10 @@ final class FailureMatcher {
         }
         return Reason.of(failure.id(), match.describe(evidence))
                 .withLocal(match.local())
+                .withNamedHosts(
+                        failure.description().apply(evidence).contains("{member}")
+                                ? List.of(evidence.localLabel())
+                                : null)
                 .withLogLine(match.line().orElse(null))
                 .withDetails(reasons)
                 .withCaution(evidence.expand(failure.warning()))

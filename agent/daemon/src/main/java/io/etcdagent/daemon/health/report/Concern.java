@@ -33,12 +33,18 @@ public record Concern(DiagnosisId id, Rank rank, Reason reason, Optional<Finding
         List<MemberId> suspects = finding.suspects(view);
         Concern concern = of(finding.id(), finding.rank(view).harm(), finding.describeWithSource(view))
                 .about(suspects)
+                .naming(finding.namedHosts(view))
                 .basedOn(Optional.of(finding));
         return !finding.isReported() && suspects.equals(view.localId().stream().toList()) ? concern.local() : concern;
     }
 
     public Concern about(List<MemberId> members) {
         return with(reason.withMemberIds(members.stream().map(MemberId::hex).toList()));
+    }
+
+    /** Notes the hosts that the message names. */
+    Concern naming(List<String> hosts) {
+        return with(reason.withNamedHosts(hosts.isEmpty() ? null : hosts));
     }
 
     /** Marks this as the agent's word about its own host. */

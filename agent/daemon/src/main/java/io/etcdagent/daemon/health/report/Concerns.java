@@ -196,7 +196,13 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
                                     || match.message().equals(reason.message())))
                     .findFirst();
             evidence.ifPresent(unused::remove);
-            reasons.add(evidence.map(match -> reason.withDetails(match.details())
+            reasons.add(evidence.map(match -> reason.withDetails(match.details().stream()
+                                    .filter(detail -> !reason.message().contains(detail))
+                                    .toList())
+                            .withNamedHosts(
+                                    reason.namedHosts() == null && reason.local()
+                                            ? match.namedHosts()
+                                            : reason.namedHosts())
                             .withCaution(match.caution())
                             .withRecovery(match.recovery()))
                     .orElse(reason));

@@ -212,6 +212,7 @@ final class ProbeConcerns {
         if (rollback != null) {
             concerns.add(Concern.of(DiagnosisId.ROLLED_BACK, Harm.OUTAGE, rollback + ".")
                     .about(List.of(member.id()))
+                    .naming(List.of(member.hostName()))
                     .consequenceIf(view.isLocal(member) && inputs.isDiagnosed()));
         }
         // Without a quorum, no read succeeds, and a starting member does not respond.
@@ -421,7 +422,8 @@ final class ProbeConcerns {
 
     private Concern about(List<Member> members, DiagnosisId id, String message) {
         return Concern.of(id, members.stream().allMatch(view::isServing) ? Harm.IMPAIRMENT : Harm.OUTAGE, message)
-                .about(members.stream().map(Member::id).toList());
+                .about(members.stream().map(Member::id).toList())
+                .naming(members.stream().map(Member::hostName).toList());
     }
 
     private static Concern impairment(DiagnosisId id, String message) {

@@ -143,7 +143,8 @@ public record Verdicts(NodeIdentity node, Duration staleAfter) {
                 status.map(MemberStatus::dbSize).orElse(0L),
                 status.map(MemberStatus::dbSizeInUse).orElse(0L),
                 status.map(MemberStatus::version).orElse(""),
-                unhealthyReason.orElse(null));
+                unhealthyReason.orElse(null),
+                observation.statusFailure().orElse(null));
     }
 
     private static MemberVerdict verdict(MemberObservation observation, Findings findings) {

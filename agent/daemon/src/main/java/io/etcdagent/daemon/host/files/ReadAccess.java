@@ -55,7 +55,7 @@ public final class ReadAccess {
             return new Denial(
                     "systemd shows the credentials of a unit to no other service",
                     "In /etc/default/etcd-agent, set ETCD_AGENT_CACERT, ETCD_AGENT_CERT and ETCD_AGENT_KEY to files that "
-                            + user + " can read. Then run: systemctl restart etcd-agent");
+                            + user + " can read. Then run 'systemctl restart etcd-agent'");
         }
         String reason = denied + " (" + describeOwnership(absolute) + ")";
         Path directory = Path.of("/");
