@@ -4,6 +4,8 @@
 # The "command" annotation gives the next command to run on the affected node. "runbook_url" refers to a guide that
 # the package installs. If you publish the guides on a web server, replace the part before the file name.
 #
+# A summary looks its cause up in etcd_agent_problem. As a label, a new cause would end the alert and begin another.
+#
 # Every agent reports on every member, so member and cluster metrics are aggregated across agents. Member IDs differ
 # between clusters, so one Prometheus server can scrape several clusters.
 #
@@ -43,7 +45,7 @@ groups:
         for: 1m
         labels: { severity: critical }
         annotations:
-          summary: "At least one agent reports that etcd cluster {{ $labels.cluster_id }} has no quorum"
+          summary: "At least one agent reports that etcd cluster {{ $labels.cluster_id }} has no quorum{{ range printf `bottomk by (member_id) (1, etcd_agent_problem{impact='problem',member!=''} and on (job, instance) etcd_agent_node_info{cluster_id=%q})` $labels.cluster_id | query }}; {{ .Labels.member }}: {{ .Labels.cause }}{{ end }}"
           description: "No voter can serve linearizable reads. Either the cluster cannot accept writes, or the reporting node is partitioned from it."
           command: "etcd-agentctl health; on a node whose etcd is down: etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/quorum-lost.md"
@@ -92,7 +94,7 @@ groups:
         for: 3m
         labels: { severity: warning }
         annotations:
-          summary: "At least one agent reports etcd member {{ $labels.member }} ({{ $labels.member_id }}) as unhealthy"
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) is unhealthy{{ with printf `bottomk(1, etcd_agent_problem{impact='problem',member_id=%q})` $labels.member_id | query }}, because {{ . | first | label `cause` }}{{ end }}"
           description: "The member or its host is unreachable, or the member cannot serve linearizable reads. It is not under maintenance. The cluster's fault tolerance is reduced."
           command: "etcd-agentctl members; on its node: etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
@@ -107,7 +109,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "The etcd member on {{ $labels.instance }} is unavailable"
+          summary: "The etcd member on {{ $labels.instance }} is unavailable{{ with printf `bottomk(1, etcd_agent_problem{impact='problem',instance=%q})` $labels.instance | query }}, because {{ . | first | label `cause` }}{{ end }}"
           description: "The member is down, was removed, has the wrong data, cannot serve linearizable reads, or rejects its agent. It was not stopped for maintenance."
           command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
@@ -140,7 +142,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the finding {{ $labels.finding }}"
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the finding {{ $labels.finding }}{{ with printf `bottomk(1, etcd_agent_problem{member_id=%q,problem=%q})` $labels.member_id $labels.finding | query }}: {{ . | first | label `cause` }}{{ end }}"
           description: "The member serves, but clients notice the problem, or the member could not rejoin after a restart."
           command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/sick-member.md"
@@ -150,7 +152,7 @@ groups:
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the warning {{ $labels.finding }}"
+          summary: "etcd member {{ $labels.member }} ({{ $labels.member_id }}) has the warning {{ $labels.finding }}{{ with printf `bottomk(1, etcd_agent_problem{member_id=%q,problem=%q})` $labels.member_id $labels.finding | query }}: {{ . | first | label `cause` }}{{ end }}"
           description: "etcd is close to its memory limit, or systemd had to restart it."
           command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/sick-member.md"
@@ -168,7 +170,7 @@ groups:
         for: 15m
         labels: { severity: warning }
         annotations:
-          summary: "etcd cluster {{ $labels.cluster_id }} is degraded"
+          summary: "etcd cluster {{ $labels.cluster_id }} is degraded{{ with printf `bottomk(1, etcd_agent_problem{impact='problem'} and on (job, instance) etcd_agent_node_info{cluster_id=%q})` $labels.cluster_id | query }}{{ with . | first }}; {{ with .Labels.member }}{{ . }}: {{ end }}{{ .Labels.cause }}{{ end }}{{ end }}"
           description: "The cluster is serving requests, but restarts are blocked until the problem is fixed."
           command: "etcd-agentctl health"
           runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
@@ -196,7 +198,7 @@ groups:
         for: 10m
         labels: { severity: warning }
         annotations:
-          summary: "Check {{ $labels.check }} on {{ $labels.instance }} has crossed its threshold"
+          summary: "Check {{ $labels.check }} on {{ $labels.instance }} has crossed its threshold{{ with printf `bottomk(1, etcd_agent_problem{instance=%q,problem=%q})` $labels.instance $labels.check | query }}: {{ . | first | label `cause` }}{{ end }}"
           description: "This check has no dedicated alert. The detailed health report shows the finding and the remedy."
           command: "etcd-agentctl health --detail"
           runbook_url: "file:///usr/share/doc/etcd-agent/health.md"
@@ -327,9 +329,12 @@ groups:
           command: "etcd-agentctl health --detail; openssl x509 -noout -enddate -in FILE"
           runbook_url: "file:///usr/share/doc/etcd-agent/certificates.md"
 
+      # The agent's own check warns of a CA up to 90 days ahead.
       - alert: EtcdCertificateExpiring
         expr: >-
-          min by (job, instance) (etcd_agent_certificate_expiry_timestamp_seconds) - time() < 21 * 86400
+          (min by (job, instance) (etcd_agent_certificate_expiry_timestamp_seconds) - time() < 21 * 86400
+          or (min by (job, instance) (etcd_agent_certificate_expiry_timestamp_seconds) - time()
+          and on (job, instance) etcd_agent_check_state{check="certificate-expiry",state="warning"} == 1))
           unless on (job, instance) ALERTS{alertstate="firing",alertname="EtcdCertificateExpiryImminent"}
         for: 10m
         labels: { severity: warning }

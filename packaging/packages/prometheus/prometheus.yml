@@ -3,19 +3,19 @@ rule_files:
   - /usr/share/etcd-agent/prometheus/etcd-agent.rules.yml
 
 scrape_configs:
-  # Remote scraping through the TLS listener (ETCD_AGENT_LISTEN). Prometheus needs a client certificate whose name is
-  # listed in ETCD_AGENT_REMOTE_OBSERVE on each node, such as cn:prometheus. This role is read-only.
+  # Each node has ETCD_AGENT_METRICS_LISTEN=0.0.0.0:2391.
   - job_name: etcd-agent
-    scheme: https
-    tls_config:
-      ca_file: /etc/prometheus/etcd-agent/ca.pem
-      cert_file: /etc/prometheus/etcd-agent/prometheus.pem
-      key_file: /etc/prometheus/etcd-agent/prometheus.key
-      min_version: TLS12
     static_configs:
-      - targets: ["node1.example.org:2390", "node2.example.org:2390", "node3.example.org:2390"]
+      - targets: ["node1.example.org:2391", "node2.example.org:2391", "node3.example.org:2391"]
 
-  # Alternatively, run Prometheus on each node (agent mode works) and set ETCD_AGENT_METRICS_LISTEN=127.0.0.1:2391.
+  # Alternatively, use the TLS listener (ETCD_AGENT_LISTEN). Prometheus then needs a client certificate whose name is
+  # listed in ETCD_AGENT_REMOTE_OBSERVE on each node, such as cn:prometheus. This role is read-only.
   #- job_name: etcd-agent
+  #  scheme: https
+  #  tls_config:
+  #    ca_file: /etc/prometheus/etcd-agent/ca.pem
+  #    cert_file: /etc/prometheus/etcd-agent/prometheus.pem
+  #    key_file: /etc/prometheus/etcd-agent/prometheus.key
+  #    min_version: TLS12
   #  static_configs:
-  #    - targets: ["127.0.0.1:2391"]
+  #    - targets: ["node1.example.org:2390", "node2.example.org:2390", "node3.example.org:2390"]

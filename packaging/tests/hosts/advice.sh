@@ -236,10 +236,12 @@ scenario_advice_unique_writes_need_consent_and_are_kept() {
         assert exits_with 3 ctl host3 $command --yes && assert output_contains loss-accepted || return 1
     done
     # The agent is killed while it verifies the new member.
-    (await 60 grep -qs '"phase":"verify"' "$(host_root host3)/var/lib/etcd-agent/operation.json" &&
-        leases=$(lock_leases host1) && on_host host3 systemctl kill -s KILL etcd-agent && revoke_leases host1 "$leases") &
+    assert install_breakpoints host3 && assert set_breakpoint host3 started || return 1
+    (await 120 grep -qs '"phase":"verify"' "$(host_root host3)/var/lib/etcd-agent/operation.json" && leases=$(lock_leases host1) &&
+        on_host host3 systemctl kill -s KILL etcd-agent && clear_breakpoint host3 && revoke_leases host1 "$leases") &
     consent=host3 follow_advice host3 diagnose && assert wait $! && assert output_contains resuming && assert output_contains 'Keep the old data' || return 1
     [[ $output != *'rm -r'* ]] || fail "a deletion is suggested" || return 1
+    assert remove_drop_ins host3 etcd.service || return 1
     assert host_boot host2 && assert await 60 prints_step 'ctl recover' host2 diagnose && consent=host2 run_printed_step host2 &&
         assert restore_cluster_state
 }

@@ -61,7 +61,7 @@ END
 # Timestamps are shifted, because promtool's clock starts at 0.
 print_input_series() {
     awk -v minutes="$1" -v now="$EPOCHSECONDS" '
-        { value = sprintf("%.3f", $NF - ($1 ~ /^[a-z_]+_timestamp_seconds[{]/ ? now : 0)); sub(/ [^ ]+$/, ""); series[$0] }
+        { value = sprintf("%.3f", $NF - ($1 ~ /^[a-z_]+_timestamp_seconds[{]/ ? now : 0)); sub(/ [^ ]+$/, ""); gsub(/\047/, "&&"); series[$0] }
         FILENAME == ARGV[1] { initial[$0] = value; next }
         { current[$0] = value "x" minutes }
         END {
@@ -74,28 +74,30 @@ print_input_series() {
 
 # --- A Prometheus server ---------------------------------------------------------------------------
 
-# Runs Prometheus until the scenario ends. Its configuration is the installed example, with the addresses and files of
-# the test hosts, and with short intervals.
+# Runs Prometheus until the scenario ends. Its configuration is the installed example, with the addresses of the test
+# hosts, and with short intervals. $alerts_delay replaces the time for which each alert waits.
 start_prometheus() {
     local directory name targets=''
     directory=$(mktemp -d "$hosts_work/prometheus.XXXXXX") || return 1
-    for name in "${cluster_hosts[@]}"; do targets+="'$(host_address "$name"):2390', "; done
+    for name in "${cluster_hosts[@]}"; do targets+="'$(host_address "$name"):2391', "; done
+    sed "${alerts_delay:+s/ for: .*/ for: $alerts_delay/}" "$(host_root host1)$prometheus_files/etcd-agent.rules.yml" >"$directory/etcd-agent.rules.yml"
     {
         echo 'global: { scrape_interval: 2s, evaluation_interval: 1s }'
-        sed -e "s|$prometheus_files|$(host_root host1)&|; s|- targets: .*|- targets: [$targets]|" \
-            -e "s|/prometheus[.]pem|/client.pem|; s|/prometheus[.]key|/client-key.pem|; s|/etc/prometheus/etcd-agent|$ca_directory|" \
-            "$(host_root host1)$prometheus_files/prometheus.yml"
+        sed "s|$prometheus_files|$directory|; s|- targets: .*|- targets: [$targets]|" "$(host_root host1)$prometheus_files/prometheus.yml"
     } >"$directory/prometheus.yml"
     run_on_bridge "$(promtool_directory)/prometheus" --config.file="$directory/prometheus.yml" --storage.tsdb.path="$directory/data" \
         --web.listen-address=127.0.0.1:9090 --log.level=warn &
 }
 
-# allow_prometheus HOST: restarts the agent with a TLS listener that Prometheus may read.
-allow_prometheus() {
-    local ssl=/etc/ssl/etcd/ssl
-    restart_agent_with "$1" "Environment=ETCD_AGENT_LISTEN=$(host_address "$1"):2390 ETCD_AGENT_LISTEN_CACERT=$ssl/ca.pem" \
-        "Environment=ETCD_AGENT_LISTEN_CERT=$ssl/member-$1.pem ETCD_AGENT_LISTEN_KEY=$ssl/member-$1-key.pem" \
-        Environment=ETCD_AGENT_REMOTE_OBSERVE=cn:client
+# allow_prometheus HOST: restarts the agent with its metrics port.
+allow_prometheus() { restart_agent_with "$1" Environment=ETCD_AGENT_METRICS_LISTEN=0.0.0.0:2391; }
+
+# prometheus_alerts TEXT: waits until an alert fires with the text.
+prometheus_alerts() { await 90 firing_alert_has "$1" || fail "no alert says '$1': $output"; }
+
+firing_alert_has() {
+    output=$(run_on_bridge curl -sS --noproxy '*' --max-time 10 http://127.0.0.1:9090/api/v1/alerts 2>&1)
+    grep -E "\"summary\":\"[^\"]*$1[^}]*},\"state\":\"firing\"" -o <<<"$output" || { sleep 0.5; return 1; }
 }
 
 # prometheus_finds QUERY: waits until the query has a result.

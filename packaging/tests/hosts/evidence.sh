@@ -311,7 +311,7 @@ scenario_evidence_hosts_differ() {
     append_setting ETCD_ELECTION_TIMEOUT=5000 host3 && assert exits_with 0 ctl host3 restart --settle 0 &&
         assert on_host host2 systemctl enable -q --now etcd-agent-guard && mentions host1 'election-timeout differs: 1000 on host1, host2; 5000 on host3' &&
         mentions host1 'The guard differs: off on host1, host3; on on host2' && assert exits_with 0 ctl host1 members &&
-        assert grep -qE '^host2 +on ' <<<"$output" || return 1
+        assert grep -qE '^host2 +[^ ]+ +on ' <<<"$output" || return 1
     assert on_host host2 systemctl disable -q --now etcd-agent-guard && remove_setting ETCD_ELECTION_TIMEOUT host3 &&
         assert exits_with 0 ctl host3 restart --settle 0 && assert await 60 has_no_warning host1 && ends_incident
 }

@@ -66,6 +66,8 @@ scenario_platform_docker() {
 run_printed() {
     local command
     command=$(grep -o -m 1 -- "$2.*" <<<"$output") || fail "no such command: $output" || return 1
+    # Within a sentence, a command is in quotes.
+    [[ $output != *"'$2"* ]] || command=${command%%\'*}
     on_host "$1" sh -c "${command/IMAGE/${3:-}}" >/dev/null
 }
 

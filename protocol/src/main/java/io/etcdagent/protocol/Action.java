@@ -36,6 +36,17 @@ public sealed interface Action {
         default String line() {
             return PROGRAM + " " + ShellWords.join(arguments());
         }
+
+        /** Returns the command line, with {@code --host} if the place brings its own list of hosts. */
+        default String line(Place place) {
+            if (place.kind() != Place.Kind.HOST_LIST || place.hosts().isEmpty()) {
+                return line();
+            }
+            String list = place.hosts().stream()
+                    .map(host -> "ssh://" + NextStep.sanitizeName(host))
+                    .collect(Collectors.joining(","));
+            return PROGRAM + " --host " + ShellWords.quote(list) + " " + ShellWords.join(arguments());
+        }
     }
 
     /**

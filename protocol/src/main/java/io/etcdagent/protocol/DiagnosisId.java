@@ -20,6 +20,7 @@ public enum DiagnosisId implements WireEnum {
     START_LIMIT(inferred("etcd has exited too often")),
     STOPPED(inferred("etcd is stopped")),
     CHANGED_SINCE_EXIT(changed("etcd is stopped")),
+    CAUSE_GONE(stated("etcd has failed, for a reason that has since gone").explainedBy(Changes.NONE)),
 
     // Data and disk
     CLONED_HOST(proven("its host is a copy of another")),
@@ -59,6 +60,7 @@ public enum DiagnosisId implements WireEnum {
     REMOVED(proven("its data belongs to a removed member").urgency(14)),
     INITIAL_CLUSTER_MISMATCH(stated("its initial-cluster does not match the member list")),
     PEER_URL_MISMATCH(stated("a peer URL in its settings differs from the member list")),
+    PEER_URL_MOVED(stated("the member list has its former address").explainedBy(Changes.NONE)),
     BOOTSTRAP_PEERS_UNREACHABLE(stated("it finds no cluster that it can join")),
     TWO_CLUSTERS(proven("two clusters accept writes").losesWrites().ofCluster().incident()),
     LOST_WRITES(proven("the cluster has lost acknowledged writes")
@@ -156,6 +158,9 @@ public enum DiagnosisId implements WireEnum {
     JSON_GATEWAY(stated("its JSON gateway does not work")
             .urgency(10)
             .warnsOthers("etcd's JSON gateway does not work", Brevity.MESSAGE)),
+    LOOPBACK_ONLY(stated("etcd takes clients only from its own host")
+            .urgency(22)
+            .warnsOthers("etcd takes clients only from its own host", Brevity.MESSAGE)),
     V2_DATA(stated("it has data of the v2 API").warnsOthers("Backups omit the data of the v2 API", Brevity.SUMMARY)),
     V2_API_OFF(stated("its v2 API is off")
             .urgency(11)

@@ -40,7 +40,7 @@ public record Place(Kind kind, List<String> hosts) {
          * rebuild with a list takes the newest data, so this is wrong for a step that keeps one member's data.
          */
         WHOLE_CLUSTER,
-        /** All hosts in one command, which is not safe without a list. */
+        /** All hosts in one command, which is not safe without a list. Any named hosts are the list for a client without one. */
         HOST_LIST
     }
 
@@ -60,6 +60,10 @@ public record Place(Kind kind, List<String> hosts) {
     /** Returns the whole cluster for a client with a list, and the given host for any other. */
     public static Place wholeClusterOr(String host) {
         return new Place(Kind.WHOLE_CLUSTER, List.of(host));
+    }
+
+    public static Place hostList(List<String> hosts) {
+        return new Place(Kind.HOST_LIST, hosts);
     }
 
     public boolean isHere() {

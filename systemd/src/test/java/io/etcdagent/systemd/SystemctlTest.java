@@ -89,7 +89,7 @@ class SystemctlTest {
                 "the helper refuses this request: the unit is not allowed          | cannot stop etcd.service",
                 "Failed to start etcd.service: Unit etcd.service not found.        | etcd.service: unit not found",
                 "Failed to stop etcd.service: Unit etcd.service not loaded.        | etcd.service: unit not found",
-                "Failed to start etcd.service: Unit etcd.service is masked.        | systemctl unmask 'etcd.service'",
+                "Failed to start etcd.service: Unit etcd.service is masked.        | run 'systemctl unmask etcd.service'",
                 "System has not been booted with systemd as init system (PID 1).   | systemd is not running",
                 "Failed to connect to bus: Permission denied                       | systemd is not running",
                 "Job for etcd.service canceled.                                    | cannot stop etcd.service",

@@ -2,7 +2,7 @@ package io.etcdagent.daemon;
 
 import io.etcdagent.daemon.api.AgentRoutes;
 import io.etcdagent.daemon.api.http.HttpServer;
-import io.etcdagent.daemon.api.http.LoopbackListener;
+import io.etcdagent.daemon.api.http.MetricsListener;
 import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.daemon.api.http.TlsListener;
 import io.etcdagent.daemon.api.http.UnixListener;
@@ -54,7 +54,7 @@ final class Daemon implements AutoCloseable {
     // Set by start(), and read by request threads and the shutdown hook.
     private volatile @Nullable TlsListener tlsListener;
     private volatile @Nullable UnixListener unixListener;
-    private volatile @Nullable LoopbackListener metricsListener;
+    private volatile @Nullable MetricsListener metricsListener;
 
     /**
      * Creates all components and loads the saved state. Nothing runs until {@link #start} is called.
@@ -159,8 +159,11 @@ final class Daemon implements AutoCloseable {
         // The control socket already serves requests, so readiness can be reported before the remaining steps.
         watchdog.ifPresent(Watchdog::start);
         metricsListener = config.metricsAddress()
-                .flatMap(address -> LoopbackListener.open(
-                        address, AgentRoutes.metrics(agent.api().metrics()), threads.eventLoop, threads.workerExecutor))
+                .flatMap(address -> MetricsListener.open(
+                        address,
+                        new AgentRoutes(agent.api()).unauthenticated(),
+                        threads.eventLoop,
+                        threads.workerExecutor))
                 .orElse(null);
         platform.initializeUnit(host.unit(), host.operationStore());
         agent.start();

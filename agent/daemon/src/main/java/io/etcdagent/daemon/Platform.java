@@ -190,7 +190,7 @@ public class Platform {
         } catch (SystemdException e) {
             problems.add(ConfigProblem.blocking(
                     "The agent cannot stop or start etcd: " + e.getMessage(),
-                    "Run: " + Systemctl.HELPER_REPAIR_COMMAND));
+                    "Run '" + Systemctl.HELPER_REPAIR_COMMAND + "'"));
         }
         checkConnection(config).ifPresent(problems::add);
         return problems;

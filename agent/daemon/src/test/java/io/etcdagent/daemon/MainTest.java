@@ -150,7 +150,7 @@ class MainTest {
     @CsvSource({"--frobnicate, unknown option: --frobnicate", "--help --version, too many options"})
     void run_invalidOptions_exitsWithTwo(String options, String message) throws Exception {
         assertEquals(
-                new RunResult(2, List.of(), List.of("etcd-agent: " + message + "; see: etcd-agent --help")),
+                new RunResult(2, List.of(), List.of("etcd-agent: " + message + "; see 'etcd-agent --help'")),
                 run(Map.of(), options.split(" ", -1)));
     }
 

@@ -81,8 +81,8 @@ public final class AgentRoutes {
         return List.of(
                 route(Method.GET, Routes.HEALTH, Role.OBSERVE, Routes.JSON, this::health)
                         .slowIf(Request::hasQuery),
-                text("/livez", TEXT, request -> "ok\n"),
-                text("/readyz", TEXT, request -> readiness()),
+                liveness(),
+                text("/readyz", TEXT, request -> readiness(/* withReasons= */ true)),
                 metrics(agent.metrics()),
                 slow(get(Routes.MEMBERS, request -> agent.health().members())),
                 slow(get(
@@ -139,7 +139,18 @@ public final class AgentRoutes {
                 data(Routes.SNAPSHOT, Routes.OCTET_STREAM, AgentRoutes::snapshot));
     }
 
-    /** Returns the metrics route, which is also served by the loopback listener. */
+    /** Returns the routes of the metrics port. Anyone may call them, so the probe quotes no reason. */
+    public List<Route> unauthenticated() {
+        return List.of(
+                liveness(),
+                text("/readyz", TEXT, request -> readiness(/* withReasons= */ false)),
+                metrics(agent.metrics()));
+    }
+
+    private static Route liveness() {
+        return text("/livez", TEXT, request -> "ok\n");
+    }
+
     public static Route metrics(Supplier<String> page) {
         return text(Routes.METRICS, METRICS_TEXT, request -> page.get());
     }
@@ -239,7 +250,7 @@ public final class AgentRoutes {
     }
 
     /** Fails unless this node is ready. A stale report is treated as not ready, regardless of its verdict. */
-    private String readiness() throws ApiException {
+    private String readiness(boolean withReasons) throws ApiException {
         HealthReport report = agent.health().health();
         NodeHealth node = report.node();
         if (node.stale()) {
@@ -253,7 +264,7 @@ public final class AgentRoutes {
                     .collect(Collectors.joining(" "));
             throw ProblemType.NOT_READY.toException("Member " + node.memberName() + " is "
                     + node.verdict().wireName() + " and the cluster is "
-                    + report.cluster().verdict().wireName() + ". " + reasons);
+                    + report.cluster().verdict().wireName() + "." + (withReasons ? " " + reasons : ""));
         }
         return "ok\n";
     }

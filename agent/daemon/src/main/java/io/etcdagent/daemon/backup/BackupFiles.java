@@ -70,10 +70,10 @@ public class BackupFiles {
 
     /** Creates the configured backup directory if only root can, and applies the setting. */
     private static final String ADAPT_COMMAND =
-            "/usr/libexec/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent";
+            "'/usr/libexec/etcd-agent/etcd-agent-adapt && systemctl restart etcd-agent'";
 
     private static final String CHOOSE_ANOTHER_DIRECTORY =
-            " Set ETCD_AGENT_BACKUP_DIR in /etc/default/etcd-agent to another path, then run: " + ADAPT_COMMAND;
+            " Set ETCD_AGENT_BACKUP_DIR in /etc/default/etcd-agent to another path, then run " + ADAPT_COMMAND;
 
     /**
      * A backup file.
@@ -244,10 +244,10 @@ public class BackupFiles {
                     + CHOOSE_ANOTHER_DIRECTORY;
         }
         if (isAncestor) {
-            return "it does not exist, and the agent cannot create it. To create it, run: " + ADAPT_COMMAND;
+            return "it does not exist, and the agent cannot create it. To create it, run " + ADAPT_COMMAND;
         }
         return "user " + user
-                + " cannot write to it. Unless it is read-only (see DISKS in etcd-agent(8)), set ETCD_AGENT_BACKUP_DIR to a new subdirectory, then run: "
+                + " cannot write to it. Unless it is read-only (see DISKS in etcd-agent(8)), set ETCD_AGENT_BACKUP_DIR to a new subdirectory, then run "
                 + ADAPT_COMMAND;
     }
 

@@ -23,7 +23,7 @@ import java.util.logging.Level;
  * @param endpoint the client URL of the local member
  * @param tls empty for plaintext connections
  * @param login the credentials for etcd authentication; if empty, the common name of the client certificate is the user
- * @param metricsAddress the loopback address that serves metrics without TLS, if any
+ * @param metricsAddress the address that serves metrics without TLS, if any
  * @param thresholds the thresholds of the enabled health checks
  * @param member the discovered configuration of the local member, if any
  */

@@ -6,6 +6,7 @@ import io.etcdagent.daemon.backup.BackupFiles;
 import io.etcdagent.daemon.backup.Backups;
 import io.etcdagent.daemon.cluster.coordination.Keys;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
@@ -81,8 +82,8 @@ final class ConfigParser {
                 backups(),
                 parseOptional(
                         Setting.METRICS_LISTEN,
-                        ConfigParser::parseLoopbackAddress,
-                        "a loopback address and port such as 127.0.0.1:2391 (use ETCD_AGENT_LISTEN for remote access)"),
+                        this::parseMetricsAddress,
+                        "an IP address and a port that etcd does not use, such as 0.0.0.0:2391"),
                 parse(Setting.LOG_LEVEL, ConfigParser::parseLevel, "error, warn, info or debug", Level.INFO),
                 listener(),
                 Check.thresholds(this::threshold),
@@ -275,10 +276,21 @@ final class ConfigParser {
         }
     }
 
-    /** Parses a loopback address and port. Accepts "localhost" without resolving it. */
-    private static InetSocketAddress parseLoopbackAddress(String text) {
-        InetSocketAddress address = parseListenAddress(text.replaceFirst("^localhost:", "127.0.0.1:"));
-        require(address.getAddress().isLoopbackAddress(), text);
+    /** Parses an address and a port, also in the form of etcd's listen-metrics-urls. Does not resolve "localhost". */
+    private InetSocketAddress parseMetricsAddress(String text) {
+        InetSocketAddress address =
+                parseListenAddress(text.replaceFirst("^http://", "").replaceFirst("^localhost:", "127.0.0.1:"));
+        // The agent would take the port at the next boot or restart, and etcd could then not start.
+        require(
+                values.member().stream()
+                        .flatMap(member -> member.settings().allListenUrls().stream())
+                        .filter(url -> UrlHost.port(url) == address.getPort())
+                        .noneMatch(url -> address.getAddress().isAnyLocalAddress()
+                                || EtcdSettings.isWildcard(url)
+                                || UrlHost.of(url)
+                                        .replace("localhost", "127.0.0.1")
+                                        .equals(address.getAddress().getHostAddress())),
+                text);
         return address;
     }
 

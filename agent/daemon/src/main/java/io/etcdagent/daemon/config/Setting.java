@@ -40,13 +40,15 @@ public enum Setting {
                     + " wildcards."),
     REMOTE_INSPECT("", "Clients that may also read etcd's data and log. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
     REMOTE_OPERATE("", "Clients with full access. Same format as ETCD_AGENT_REMOTE_OBSERVE."),
-    METRICS_LISTEN("", "Loopback address that serves /metrics without TLS to all local users, such as 127.0.0.1:2391."),
+    METRICS_LISTEN(
+            "",
+            "Address that serves /metrics, /livez and /readyz without TLS to anyone who reaches it, such as 0.0.0.0:2391."),
     WARN_DISK_FREE(Check.DISK_FREE, "Minimum free space on the file system of etcd's data directory."),
     WARN_QUOTA_USAGE(Check.QUOTA_USAGE, "Maximum size of the database file, relative to its quota."),
     WARN_FRAGMENTATION(Check.FRAGMENTATION, "Maximum percentage of free pages in a database file larger than 100 MiB."),
     WARN_CERTIFICATE_EXPIRY(
             Check.CERTIFICATE_EXPIRY,
-            "Minimum remaining validity of the certificates that etcd and the agent use or trust."),
+            "Minimum remaining validity of the certificates that etcd and the agent use or trust. A CA warns up to 90 days ahead."),
     WARN_OPEN_FILES(Check.OPEN_FILES, "Maximum number of files that etcd has open, relative to its limit."),
     LOG_LEVEL("info", "Log level: error, warn, info or debug.");
 

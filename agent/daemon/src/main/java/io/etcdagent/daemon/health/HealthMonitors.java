@@ -18,12 +18,14 @@ import io.etcdagent.daemon.health.diagnosis.EvidenceCollector;
 import io.etcdagent.daemon.health.diagnosis.EvidenceMonitor;
 import io.etcdagent.daemon.health.diagnosis.FindingExchange;
 import io.etcdagent.daemon.health.diagnosis.HostAssessor;
+import io.etcdagent.daemon.health.diagnosis.HostProbe;
 import io.etcdagent.daemon.health.report.IncidentHistory;
 import io.etcdagent.daemon.health.resources.NodeMonitor;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.PreflightServices;
 import io.etcdagent.daemon.operation.state.OperationStore;
 import io.etcdagent.daemon.restore.RebuildSources;
+import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.protocol.AgentView;
 import java.time.temporal.ChronoUnit;
 import java.util.Optional;
@@ -93,7 +95,8 @@ public record HealthMonitors(
                 host.unit(),
                 settings::discover,
                 store::lastOperation,
-                new DiskReader(walReader, time::nanos));
+                new DiskReader(walReader, time::nanos),
+                new HostProbe(host.network(), host.connections(), LockTable.system()));
         HostAssessor assessor = new HostAssessor(
                 collector,
                 access,

@@ -100,6 +100,12 @@ public record HealthReports(
         return of(health, findCurrentDiagnosis(health), concerns -> {});
     }
 
+    /** Like {@link #of(HealthCheck)}, but with the last diagnosis even without a quorum. That plan may be outdated, so it has none. */
+    public HealthReport forMetrics(HealthCheck health) {
+        return of(health, diagnoses.findLatest(health, operations.intent()), concerns -> {})
+                .withNext(List.of());
+    }
+
     public Optional<Recommendation> findCurrentDiagnosis(HealthCheck health) {
         return diagnoses.findCurrent(health, operations.intent());
     }

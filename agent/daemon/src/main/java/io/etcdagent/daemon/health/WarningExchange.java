@@ -99,7 +99,10 @@ public final class WarningExchange {
             } else if (unregistered
                     .computeIfAbsent(member.id(), id -> time.after(INTERVAL))
                     .isExpired()) {
-                Warnings.of(DiagnosisId.AGENT_DOWN, member, NextStep.here("To start it", ControlAgent.START))
+                Warnings.of(
+                                DiagnosisId.AGENT_DOWN,
+                                member,
+                                NextStep.here("Install the agent if it is missing. To start it", ControlAgent.START))
                         .ifPresent(concerns::add);
             }
         }

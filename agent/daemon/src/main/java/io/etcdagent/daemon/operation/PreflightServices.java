@@ -58,7 +58,12 @@ public final class PreflightServices {
                 () -> checkForReport(cluster.latestView()).with(login.check(cluster.latestView())),
                 () -> pendingRestart.check(cluster.access().health().runningUnit()),
                 walCheck,
-                new SetupChecks(host.unit(), cluster.identity(), host.newHttpClient(), host.time()),
+                new SetupChecks(
+                        host.unit(),
+                        host.settings()::readNextStart,
+                        cluster.identity(),
+                        host.newHttpClient(),
+                        host.time()),
                 cluster.identity(),
                 host.identity().spelling(),
                 cluster::latestView,

@@ -10,6 +10,7 @@ import io.etcdagent.daemon.api.http.ProblemType;
 import io.etcdagent.daemon.api.http.Router.Route;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.BackupName;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.OperationField;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Place;
@@ -172,6 +173,8 @@ class OpenApiTest {
                             !Set.of(Step.class, Action.class, Place.class).contains(type.getNestHost()))
                     // These only describe the kinds.
                     .filter(type -> type != OperationField.class && type != OperationKind.Trait.class)
+                    // These are columns of the table of diagnoses.
+                    .filter(type -> type.getEnclosingClass() != DiagnosisId.class)
                     // This is sent as a string.
                     .filter(type -> type.getNestHost() != BackupName.class);
         } catch (IOException | ClassNotFoundException e) {

@@ -341,7 +341,7 @@ class BackupFilesTest {
     void blocker_missingParent_suggestsAdaptScript() {
         String blocker = filesIn(parent.resolve("not there/backups")).blocker(1).orElseThrow();
 
-        assertTrue(blocker.contains("run: /usr/libexec/etcd-agent/etcd-agent-adapt"), blocker);
+        assertTrue(blocker.contains("run '/usr/libexec/etcd-agent/etcd-agent-adapt"), blocker);
     }
 
     @Test

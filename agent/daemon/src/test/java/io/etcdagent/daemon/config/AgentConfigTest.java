@@ -73,7 +73,11 @@ class AgentConfigTest {
                 invalid(Setting.REMOTE_OBSERVE, "monitor", "CN:monitor", "cn:", "cn:a,,cn:b"),
                 invalid(Setting.REMOTE_INSPECT, "dns:*.example", "ip:10.0.0.0/8", "email:ops"),
                 invalid(Setting.REMOTE_OPERATE, "uri:controller", "o:acme"),
-                invalid(Setting.METRICS_LISTEN, "0.0.0.0:2391", "[::]:2391", "10.0.0.1:2391", "127.0.0.256:2391"),
+                invalid(
+                        Setting.METRICS_LISTEN,
+                        "https://10.0.0.1:2391",
+                        "http://10.0.0.1:2391/metrics",
+                        "127.0.0.256:2391"),
                 invalid(Setting.METRICS_LISTEN, "127.0.0.1.example.org:2391", "127.0.0.1:0", "127.0.0.1:65536"),
                 invalid(Setting.METRICS_LISTEN, "127.0.0.1", ":2391", "2391"),
                 invalid(Setting.WARN_DISK_FREE, "10", "0%"),
@@ -211,24 +215,29 @@ class AgentConfigTest {
         "127.0.0.1:2391, 127.0.0.1",
         "127.12.0.255:65535, 127.12.0.255",
         "localhost:1, 127.0.0.1",
+        "0.0.0.0:2391, 0.0.0.0",
+        "10.0.0.1:2391, 10.0.0.1",
+        "http://10.0.0.1:2391, 10.0.0.1",
         "[::1]:2391, 0:0:0:0:0:0:0:1"
     })
-    void metricsListen_loopbackAddress_isAccepted(String value, String address) {
+    void metricsListen_anyAddress_isAccepted(String value, String address) {
         InetSocketAddress socketAddress = config(Map.of("ETCD_AGENT_METRICS_LISTEN", value))
                 .metricsAddress()
                 .orElseThrow();
 
         assertEquals(address, socketAddress.getAddress().getHostAddress());
-        assertTrue(socketAddress.getAddress().isLoopbackAddress());
         assertTrue(value.endsWith(":" + socketAddress.getPort()));
     }
 
     @Test
-    void metricsListen_wildcardAddress_suggestsTlsListener() {
-        List<String> errors = errors(Map.of("ETCD_AGENT_METRICS_LISTEN", "0.0.0.0:2391"));
+    void metricsListen_portOfEtcd_isRejectedUnlessOnAnotherAddress() {
+        String error =
+                errors(Map.of("ETCD_AGENT_METRICS_LISTEN", "0.0.0.0:2380")).get(0);
 
-        assertEquals(1, errors.size(), errors::toString);
-        assertTrue(errors.get(0).contains("loopback") && errors.get(0).contains("ETCD_AGENT_LISTEN"), errors::toString);
+        assertTrue(error.contains("a port that etcd does not use"), error);
+        assertTrue(config(Map.of("ETCD_AGENT_METRICS_LISTEN", "127.9.9.9:2380"))
+                .metricsAddress()
+                .isPresent());
     }
 
     @ParameterizedTest

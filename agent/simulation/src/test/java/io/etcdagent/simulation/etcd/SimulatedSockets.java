@@ -92,6 +92,11 @@ public final class SimulatedSockets extends Network {
     public TcpStatistics tcp() {
         return new TcpStatistics() {
             @Override
+            public Optional<Boolean> hasListener(int port) {
+                return Optional.empty();
+            }
+
+            @Override
             public Segments segments() {
                 return Segments.NONE;
             }

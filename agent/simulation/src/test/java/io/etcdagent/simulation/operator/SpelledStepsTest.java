@@ -93,14 +93,13 @@ class SpelledStepsTest extends CtlFixture {
                     NextStep spelled = send(spelling.spell(step));
                     List<NextStep> printed = client.apply(List.of(spelled));
 
-                    assertEquals(step.place(), spelled.where());
+                    // The hosts of a list are in the command, and are not where it runs.
+                    assertEquals(hasOwnList(step) ? Place.HOST_LIST : step.place(), spelled.where());
                     for (NextStep line : printed) {
                         assertEquals(step.condition(), line.condition());
                         assertEquals(
-                                String.valueOf(spelled.command()),
-                                HOST_OPTION
-                                        .matcher(String.valueOf(line.command()))
-                                        .replaceAll(""));
+                                hasOwnList(step) ? withoutHostOption(spelled) : String.valueOf(spelled.command()),
+                                withoutHostOption(line));
                     }
                     if (!spelled.isManual()) {
                         assertEquals(
@@ -112,6 +111,15 @@ class SpelledStepsTest extends CtlFixture {
                         assertKeepsDryRunAndSource(step, spelled);
                     }
                 }));
+    }
+
+    private static boolean hasOwnList(Step step) {
+        return step.place().kind() == Place.Kind.HOST_LIST
+                && !step.place().hosts().isEmpty();
+    }
+
+    private static String withoutHostOption(NextStep step) {
+        return HOST_OPTION.matcher(String.valueOf(step.command())).replaceAll("");
     }
 
     private static void assertKeepsDryRunAndSource(Step step, NextStep spelled) {
@@ -127,10 +135,11 @@ class SpelledStepsTest extends CtlFixture {
     /** Returns the hosts of each command, with commas within a list, or the kind of a place that has no names. */
     private static List<String> expectedHosts(Step step, RemoteSteps client) {
         Place place = step.place();
-        if (place.kind() == Place.Kind.WHOLE_CLUSTER && client.hosts().size() > 1) {
+        if ((place.kind() == Place.Kind.WHOLE_CLUSTER || hasOwnList(step))
+                && client.hosts().size() > 1) {
             return List.of(client.hosts().stream().map(AgentHost::name).collect(Collectors.joining(",")));
         }
-        return names(place, "m1");
+        return hasOwnList(step) ? List.of(String.join(",", place.hosts())) : names(place, "m1");
     }
 
     private static Stream<String> hostsOf(NextStep line, RemoteSteps client) {

@@ -1678,8 +1678,8 @@ class AdviceSimulationTest {
             cluster.fixture.settle();
             cluster.followAdvice(cluster.host1);
             cluster.host1.restartAgent();
-            cluster.host2.wipeData();
-            cluster.host3.wipeData();
+            cluster.host2.wipeDisk();
+            cluster.host3.wipeDisk();
             cluster.restoreOldCluster();
 
             cluster.runWithConsent(cluster.host1, cluster.advice(cluster.host2).get(0));

@@ -227,8 +227,8 @@ class FirstScreenSimulationTest {
 
             HealthReport report = cluster.health(cluster.host3);
 
-            assertTrue(report.reasons().get(0).is(DiagnosisId.NO_QUORUM), report::toString);
-            assertTrue(report.reasons().get(1).local(), report::toString);
+            assertTrue(report.reasons().get(0).local(), report::toString);
+            assertTrue(report.reasons().get(1).is(DiagnosisId.NO_QUORUM), report::toString);
             assertEquals(2, messages(report, Impact.PROBLEM).size(), report::toString);
             assertEquals("etcd-agentctl start", commands(report).get(0));
         });
@@ -277,7 +277,8 @@ class FirstScreenSimulationTest {
 
             HealthReport report = cluster.health(cluster.host2);
 
-            assertTrue(report.reasons().get(0).is(DiagnosisId.NO_QUORUM), report::toString);
+            assertTrue(report.reasons().get(0).is(DiagnosisId.WIPED), report::toString);
+            assertTrue(report.reasons().get(1).is(DiagnosisId.NO_QUORUM), report::toString);
             assertEquals(List.of("etcd-agentctl health"), commands(report));
         });
     }

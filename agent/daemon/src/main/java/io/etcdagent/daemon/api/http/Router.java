@@ -190,7 +190,8 @@ public final class Router {
             }
         }
         if (allowed.isEmpty()) {
-            throw ProblemType.NOT_FOUND.toException("Unknown path. See GET /openapi.yaml for the available routes.");
+            throw ProblemType.NOT_FOUND.toException(
+                    "Unknown path. GET /openapi.yaml lists the routes, except on the metrics port.");
         }
         String allow = String.join(", ", allowed);
         return document(ProblemType.METHOD_NOT_ALLOWED.toProblem("Allowed methods: " + allow + '.'))

@@ -21,6 +21,7 @@ import io.etcdagent.daemon.health.resources.NodeMonitor;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.rollout.Rollouts;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -31,6 +32,7 @@ import io.etcdagent.protocol.RolloutState;
 import io.etcdagent.protocol.RolloutView;
 import io.etcdagent.protocol.RolloutView.RolloutMemberState;
 import io.etcdagent.protocol.Verdict;
+import io.etcdagent.protocol.WireEnum;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -69,7 +71,7 @@ public final class AgentMetrics {
         HealthCheck check = health.latestCheck();
         page.put("etcd_agent_health_age_seconds", health.age(check.observation()));
         if (health.hasChecked()) {
-            writeHealth(page, check.findings(), reports.of(check));
+            writeHealth(page, check.findings(), reports.forMetrics(check));
         } else {
             page.put("etcd_agent_health_stale", true);
         }
@@ -103,6 +105,7 @@ public final class AgentMetrics {
                     .forEach(labels -> page.put(
                             "etcd_agent_member_finding", 1, member.name(), member.id(), labels.get(0), labels.get(1)));
         }
+        writeProblems(page, report);
         for (CheckView check : report.checks()) {
             for (CheckState state : CheckState.values()) {
                 page.put("etcd_agent_check_state", check.state() == state, check.id(), state.wireName());
@@ -116,6 +119,34 @@ public final class AgentMetrics {
         for (Alarm alarm : cluster.alarms()) {
             String id = alarm.member().hex();
             page.put("etcd_agent_alarm", 1, memberName(cluster, alarm.member()), id, alarm.kind());
+        }
+    }
+
+    /** The labels come from the table of diagnoses and from the member list, and never from a message. */
+    private static void writeProblems(PrometheusText page, HealthReport report) {
+        int position = 0;
+        for (Reason reason : report.reasons()) {
+            DiagnosisId id = WireEnum.find(DiagnosisId.values(), reason.id()).orElseThrow();
+            // Ranks are comparable between agents. Within one, the fraction keeps the order of the report.
+            double rank = reason.rank() + Math.min(position++, 99) / 100.0;
+            List<List<String>> members = report.members().stream()
+                    .filter(member -> reason.memberIds().contains(member.id())
+                            || (reason.local()
+                                    && member.id().equals(report.node().memberId())))
+                    .map(member -> List.of(member.name(), member.id()))
+                    .toList();
+            if (!reason.is(Reason.Impact.CONSEQUENCE)) {
+                for (List<String> member : members.isEmpty() ? List.of(List.of("", "")) : members) {
+                    page.put(
+                            "etcd_agent_problem",
+                            rank,
+                            member.get(0),
+                            member.get(1),
+                            reason.id(),
+                            reason.impact().wireName(),
+                            id.cause());
+                }
+            }
         }
     }
 
@@ -142,6 +173,7 @@ public final class AgentMetrics {
     private static void writeMemberStatus(
             PrometheusText page, MemberStatus status, long commitIndex, String name, String id) {
         page.put("etcd_agent_member_info", 1, name, id, status.version());
+        page.put("etcd_agent_member_raft_term", status.raftTerm(), name, id);
         page.put("etcd_agent_member_is_leader", status.isLeader(), name, id);
         page.put("etcd_agent_member_db_size_bytes", status.dbSize(), name, id);
         page.put("etcd_agent_member_db_size_in_use_bytes", status.dbSizeInUse(), name, id);
@@ -160,6 +192,9 @@ public final class AgentMetrics {
 
     static void writeMeasurements(PrometheusText page, NodeMeasurements measurements) {
         measurements.quota().limit().ifPresent(bytes -> page.put("etcd_agent_quota_bytes", bytes));
+        measurements.etcdMetrics().stream()
+                .reduce((earlier, later) -> later)
+                .ifPresent(latest -> page.put("etcd_agent_wal_fsync_duration_seconds", latest.walFsync()));
         for (DiskSpace disk : measurements.disks()) {
             if (disk.failure().isEmpty()) {
                 String path = disk.directory().toString();

@@ -38,6 +38,12 @@ public record Metric(String type, String name, List<String> labels, String help)
             gauge etcd_agent_member_finding{member, member_id, finding, impact}
                 1 for each cause that this agent has measured or another has published, such as slow-disk. The impact
                 is degraded or warning.
+            gauge etcd_agent_problem{member, member_id, problem, impact, cause}
+                Each problem and warning of health. Its value is its rank: the lower, the more urgent. The problem is
+                an ID such as disk-full, and the cause says it in fixed words. The impact is problem or warning. The
+                member is empty for one about the whole cluster.
+            gauge etcd_agent_member_raft_term{member, member_id}
+                Raft term of each responding member, which every election raises.
             gauge etcd_agent_member_is_leader{member, member_id}
                 1 if the member reports itself as leader. Absent for unreachable members.
             gauge etcd_agent_member_raft_lag_entries{member, member_id}
@@ -48,6 +54,8 @@ public record Metric(String type, String name, List<String> labels, String help)
                 Size of the data in the member's database file. Defragmentation reclaims the rest.
             gauge etcd_agent_member_rolled_back{member, member_id}
                 1 while health reports that the member's disk was rolled back, normally until the member is replaced.
+            histogram etcd_agent_wal_fsync_duration_seconds
+                Duration of the local member's syncs of its WAL, as etcd counts them. Read up to a minute ago.
             gauge etcd_agent_quota_bytes
                 Database size of the local member at which the cluster rejects writes. Absent if unlimited or unknown.
             gauge etcd_agent_alarm{member, member_id, alarm}

@@ -535,6 +535,13 @@ public final class RollbackDetector implements AutoCloseable {
         }
         if (previousObservation != null && isFromInvocation(currentInvocation, previousObservation)) {
             durableMark(id, previousObservation).ifPresent(mark -> localMark = localMark.merge(mark));
+        } else if (localMark.equals(Mark.NONE)) {
+            // Without any mark, even the loss of all data would go unnoticed. systemd confirms what the next check
+            // would.
+            durableMark(id, observation)
+                    .filter(mark ->
+                            unit.findState().flatMap(UnitState::invocationId).equals(Optional.of(currentInvocation)))
+                    .ifPresent(mark -> localMark = mark);
         }
     }
 

@@ -543,6 +543,11 @@ public record ClusterView(
         return members.isPresent() && !isListUnconfirmed() && find(id).isEmpty();
     }
 
+    /** Returns whether the member that an alarm is about has been removed. etcd keeps the alarm all the same. */
+    public boolean isOrphaned(Alarm alarm) {
+        return !alarm.member().isNone() && confirmsAbsenceOf(alarm.member());
+    }
+
     public Optional<Member> find(MemberId id) {
         return members.flatMap(list -> list.find(id));
     }

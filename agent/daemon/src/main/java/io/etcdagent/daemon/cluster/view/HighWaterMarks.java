@@ -168,7 +168,8 @@ public final class HighWaterMarks {
         }
 
         public String describeMemberLoss() {
-            return memberName + " was rolled back: "
+            // The agent may notice the loss before it has read a member list.
+            return (memberName.isEmpty() ? "Member " + memberId : memberName) + " was rolled back: "
                     + (actual.index() == 0 ? "its data was missing" : "its WAL ended at " + actual.describe())
                     + " when etcd started (" + actual.observedAt() + "), but had reached " + expected.describe() + " ("
                     + expected.observedAt() + ")" + describeSource();

@@ -74,6 +74,15 @@ public class Network {
         }
     }
 
+    /** Returns whether the host name of a URL resolves. */
+    public boolean resolves(URI url) {
+        try {
+            return InetAddress.getAllByName(UrlHost.of(url)).length > 0;
+        } catch (UnknownHostException e) {
+            return false;
+        }
+    }
+
     /**
      * Returns whether a connection to the URL from this host ends where one from another host would. It does not behind
      * NAT, or if the host's name resolves to a loopback address here, as it does on Debian.

@@ -20,6 +20,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import java.util.regex.Pattern;
 import java.util.stream.Stream;
 
 /**
@@ -32,6 +34,7 @@ public class TcpStatistics {
     public static final Duration FIRST_ANSWER = Duration.ofMillis(900);
 
     private static final String ESTABLISHED = "01";
+    private static final String LISTEN = "0A";
 
     /** The segments that this host has sent since it booted, and those that it had to send again. */
     public record Segments(long sent, long retransmitted) {
@@ -121,6 +124,22 @@ public class TcpStatistics {
         } catch (IOException | UncheckedIOException e) {
             return 0;
         }
+    }
+
+    /** Returns whether any process in this network namespace listens on the port, at any address. Empty if that is unknown. */
+    public Optional<Boolean> hasListener(int port) {
+        Pattern listener = Pattern.compile(String.format(":%04X 0+:0000 %s ", port, LISTEN));
+        // A kernel without IPv6 has no second table.
+        for (Path table : List.of(Path.of("/proc/net/tcp"), Path.of("/proc/net/tcp6"))) {
+            try (Stream<String> lines = Files.exists(table) ? Files.lines(table) : Stream.empty()) {
+                if (lines.anyMatch(listener.asPredicate())) {
+                    return Optional.of(true);
+                }
+            } catch (IOException | UncheckedIOException e) {
+                return Optional.empty();
+            }
+        }
+        return Optional.of(false);
     }
 
     /** Formats an address as procfs prints it: as 32-bit words in the host's byte order (proc_net(5)). */

@@ -423,6 +423,13 @@ public final class EtcdSettings {
         }
     }
 
+    /** Returns the URLs of all of etcd's listeners. */
+    public List<URI> allListenUrls() {
+        return Stream.of("listen-peer-urls", "listen-client-urls", "listen-client-http-urls", "listen-metrics-urls")
+                .flatMap(name -> urls(name).value().stream())
+                .toList();
+    }
+
     /** Returns whether the URL has a wildcard address. A client that connects to such a URL reaches its own host. */
     public static boolean isWildcard(URI url) {
         return WILDCARDS.contains(UrlHost.of(url));

@@ -29,10 +29,13 @@ public record CertificateFile(Path file, List<CertificateInfo> certificates, Opt
         return certificates.stream().findFirst();
     }
 
+    public boolean isCaBundle() {
+        return first().filter(CertificateInfo::trustAnchor).isPresent();
+    }
+
     /** Returns the expiry of the leaf certificate or, for a CA bundle, of the CA that expires last. */
     public Optional<Instant> expiry() {
-        boolean isCaBundle = !certificates.isEmpty() && certificates.get(0).trustAnchor();
-        return isCaBundle
+        return isCaBundle()
                 ? certificates.stream().map(CertificateInfo::notAfter).max(Comparator.naturalOrder())
                 : first().map(CertificateInfo::notAfter);
     }

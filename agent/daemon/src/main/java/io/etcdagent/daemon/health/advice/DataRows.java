@@ -25,6 +25,12 @@ final class DataRows extends Rows {
     }
 
     Plan resolveCorruption() {
+        if (target.alarms().stream().allMatch(target::isOrphaned)) {
+            return Plan.manualFix(
+                    Steps.etcdctl("To compare the hashes of the remaining members", state, "endpoint", "hashkv"),
+                    Steps.etcdctl("If they match, to clear the alarm", state, "alarm", "disarm")
+                            .asSequel());
+        }
         return Plan.manualFix(
                 Steps.etcdctl("To compare the members' hashes", state, "endpoint", "hashkv"),
                 Step.at(Place.OPERATOR_CHOOSES, "To stop a member that differs from the majority", Control.STOP)
@@ -90,11 +96,12 @@ final class DataRows extends Rows {
         if (isServing() && findings.localChange().filter(Finding::movesData).isPresent()) {
             // A manual restore also uses a new directory, so only the operator knows which data is wanted.
             return Plan.of(
-                    RepairAction.CHOOSE_CLUSTER,
-                    Step.manual(
-                                    "The former directory may have those writes. Going back to it loses any later ones. To do so, stop etcd on all hosts, undo the change, and start them")
-                            .optional(),
-                    accept.withPurpose("Once the cluster has the data that you want"));
+                            RepairAction.CHOOSE_CLUSTER,
+                            Step.manual(
+                                            "The former directory may have those writes. Going back to it loses any later ones. To do so, stop etcd on all hosts, undo the change, and start them")
+                                    .optional())
+                    .or(findNewerBackup().stream().toList())
+                    .or(accept.withPurpose("Once the cluster has the data that you want"));
         }
         if (canKeepUniqueWrites()) {
             return keepLocalWritesOr(accept.withPurpose(
@@ -122,11 +129,14 @@ final class DataRows extends Rows {
         return state.host()
                 .rebuildSource()
                 .filter(source -> source.backup().isPresent()
-                        && target.statuses().allMatch(status -> status.revision() < source.revision()))
+                        && (state.data() == Data.ABSENT
+                                || target.statuses().allMatch(status -> status.revision() < source.revision())))
                 .map(source -> Steps.previewRebuild(
                                 otherVoters().isEmpty() ? Place.HERE : Place.WHOLE_CLUSTER,
-                                "A backup has more than the cluster (revision " + source.revision()
-                                        + "). To preview its restore",
+                                (state.data() == Data.ABSENT
+                                                ? "{This host} has a backup"
+                                                : "A backup has more than the cluster")
+                                        + " (revision " + source.revision() + "). To preview its restore",
                                 source.backup())
                         .optional());
     }

@@ -14,7 +14,9 @@ import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.protocol.Action.Control;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Place;
@@ -32,6 +34,9 @@ import java.util.stream.Collectors;
 final class QuorumRows extends Rows {
     /** How long reads must have failed before neither a slow start nor an overload is the likely cause. */
     private static final Duration LONG_OUTAGE = Duration.ofMinutes(5);
+
+    /** A host that has moved cannot tell whether the others still have a quorum at their old addresses. */
+    private static final String ALL_REACHED = " Go on only if its preview reaches every host";
 
     QuorumRows(Assessment state, GatePreview gates) {
         super(state, gates);
@@ -52,6 +57,47 @@ final class QuorumRows extends Rows {
                         startUnit("Only if you intend to create a new cluster").optional());
     }
 
+    /** Returns whether this host has a new address, and its settings give new ones to so many others that none can meet. */
+    boolean haveAllMoved() {
+        return hasMoved()
+                && otherVoters(voter -> findNewAddress(voter).isEmpty()).size() + 1 < quorumSize();
+    }
+
+    private boolean hasMoved() {
+        return state.failure().equals(Optional.of(DiagnosisId.PEER_URL_MOVED)) && !state.needsNewData();
+    }
+
+    /** Returns the host that initial-cluster has for a member, unless that is where it is listed. */
+    private Optional<String> findNewAddress(Member member) {
+        return state.host().config().stream()
+                .flatMap(config -> config.initialPeerUrls().stream()
+                        .filter(url -> config.nameOfInitialMember(url).equals(member.name())))
+                .map(UrlHost::of)
+                .filter(host -> member.peerUrls().stream().map(UrlHost::of).noneMatch(host::equals))
+                .findFirst();
+    }
+
+    Plan storeNewAddresses() {
+        return Plan.of(
+                RepairAction.REBUILD,
+                rebuildAllHosts("Only if " + Place.joinNames(hosts(otherVoters()))
+                        + " have moved too, a rebuild stores the new addresses." + ALL_REACHED),
+                Step.manual("Otherwise give each moved host its old address and settings back, and move one at a time")
+                        .sharedAs("restore-addresses", hosts(target.allMembers()))
+                        .asSequel());
+    }
+
+    /** A rebuild on one host would keep only that host's data, so this names them all. */
+    private Step rebuildAllHosts(String purpose) {
+        List<String> hosts = target.allMembers().stream()
+                .filter(Member::isStarted)
+                .map(member -> findNewAddress(member).orElse(member.hostName()))
+                .sorted()
+                .toList();
+        return Steps.previewRebuild(Place.hostList(hosts), purpose, Optional.empty())
+                .onlyIf(Condition.QUORUM_LOST);
+    }
+
     Plan restoreQuorum() {
         if (!target.otherClusters().isEmpty()) {
             OtherCluster other = target.otherClusters().get(0);
@@ -70,6 +116,10 @@ final class QuorumRows extends Rows {
                     .or(rebuild("There is no quorum without {this member}"));
         } else if (otherVoters().isEmpty()) {
             plan = reviveSoleVoter();
+        } else if (hasMoved()) {
+            plan = reconnect(silent)
+                    .or(rebuildAllHosts(
+                            "If the other hosts have moved too, a rebuild stores all new addresses." + ALL_REACHED));
         } else {
             plan = reconnect(silent)
                     .or(

@@ -47,6 +47,7 @@ public final class RepairPlanner {
         FIRST_START(
                 planner -> planner.state.firstStart() != FirstStart.NO && !planner.host.mayBootstrap(),
                 planner -> planner.firstStart.plan()),
+        ALL_MOVED(planner -> planner.quorum.haveAllMoved(), planner -> planner.quorum.storeNewAddresses()),
         CHANGED_PEER_URL(planner -> planner.peerUrlPlan.isPresent(), planner -> planner.peerUrlPlan.orElseThrow()),
         STOPPED(planner -> planner.host.couldServe(), planner -> planner.host.start()),
         BOOTSTRAP_LOOP(planner -> planner.host.mayBootstrap(), planner -> planner.host.stopRestartLoop()),
@@ -98,6 +99,7 @@ public final class RepairPlanner {
             Row.SPLIT,
             Row.RESTORED_CLUSTER,
             Row.NOT_EXAMINED,
+            Row.ALL_MOVED,
             Row.CHANGED_PEER_URL,
             Row.BOOTSTRAP_LOOP,
             Row.CORRUPT,

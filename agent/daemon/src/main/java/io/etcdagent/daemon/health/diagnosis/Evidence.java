@@ -18,7 +18,9 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberList;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.daemon.etcd.settings.Redaction;
+import io.etcdagent.daemon.host.spelling.Spelling.Supervisor;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.StartFailure;
@@ -60,6 +62,7 @@ record Evidence(
         Optional<OsError> missedStart,
         Optional<LastOperation> lastOperation,
         Context context,
+        Present present,
         List<String> skippedChecks) {
 
     private static final Pattern ID_MISMATCH =
@@ -429,6 +432,33 @@ record Evidence(
             case ALIVE -> state + " (etcd is running)";
             case UNKNOWN -> state + " (etcd may be running)";
         };
+    }
+
+    /** Returns the difference if the member is listed on another host than the one in its settings. */
+    Optional<PeerUrlChange> findMove() {
+        return localMember()
+                .flatMap(member -> localConfig.flatMap(config -> PeerUrlChange.find(member, config.settings())))
+                .filter(PeerUrlChange::changesHost);
+    }
+
+    /**
+     * Met if this host has moved, and so many others are silent that they may have too. A host that refuses a connection is
+     * still at its address.
+     */
+    ConditionResult movedWithoutQuorum() {
+        ClusterView view = cluster();
+        boolean silent = view.members()
+                .filter(list -> list.voters().stream()
+                                .filter(voter -> isLocal(voter.id()) || view.liveness(voter) != Liveness.UNKNOWN)
+                                .count()
+                        < list.quorum())
+                .isPresent();
+        return ConditionResult.metIfPresent(findMove()
+                .filter(move -> silent
+                        && view.quorum() != Quorum.SERVING
+                        && view.otherClusters().isEmpty())
+                .filter(move -> node.spelling().supervisor() == Supervisor.SYSTEMD)
+                .map(PeerUrlChange::describe));
     }
 
     ConditionResult twoClusters() {

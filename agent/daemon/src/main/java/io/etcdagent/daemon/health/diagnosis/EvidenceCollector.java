@@ -5,6 +5,8 @@ import io.etcdagent.daemon.cluster.view.LastOperation;
 import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.health.diagnosis.Evidence.ConditionResult;
+import io.etcdagent.daemon.health.resources.Leftovers;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.OsError;
@@ -18,7 +20,9 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
@@ -34,7 +38,8 @@ public record EvidenceCollector(
         EtcdUnit unit,
         Supplier<Optional<LocalMember>> localMember,
         Supplier<Optional<LastOperation>> lastOperation,
-        DiskReader diskReader) {
+        DiskReader diskReader,
+        Present.Probe probe) {
 
     /**
      * The number of log lines to read. A Go crash prints about 200 lines after its cause, and a rejected peer causes
@@ -61,6 +66,7 @@ public record EvidenceCollector(
                         Optional.empty(),
                         Optional.empty(),
                         context,
+                        Present.UNKNOWN,
                         List.of()),
                 false);
     }
@@ -100,8 +106,33 @@ public record EvidenceCollector(
                         && unitState.invocationId().isEmpty()
                 ? findMissedStart()
                 : Optional.empty();
+        Present present =
+                etcdDown && member.isPresent() ? readPresent(invocation, member.get(), disk) : Present.UNKNOWN;
         return new Evidence(
-                node, observation, member, disk, log, change, missedStart, lastOperation.get(), context, skippedChecks);
+                node,
+                observation,
+                member,
+                disk,
+                log,
+                change,
+                missedStart,
+                lastOperation.get(),
+                context,
+                present,
+                skippedChecks);
+    }
+
+    /** Measures again whatever the failures in etcd's log have blamed. */
+    private Present readPresent(InvocationLog invocation, LocalMember member, Optional<DiskEvidence> disk) {
+        Map<Recheck, ConditionResult> results = new EnumMap<>(Recheck.class);
+        FailureMatcher.findLogMatches(invocation)
+                .forEach(match -> results.computeIfAbsent(
+                        match.failure().recheck(), recheck -> probe.stillHolds(recheck, member)));
+        return new Present(
+                results,
+                disk.filter(found -> found.space().isNearlyFull())
+                        .map(found -> Leftovers.find(found.directory(), /* etcdPid= */ 0))
+                        .orElse(Leftovers.NONE));
     }
 
     private Optional<OsError> findMissedStart() {
@@ -156,7 +187,7 @@ public record EvidenceCollector(
                 time -> FileChange.latest(files).filter(change -> change.time().isAfter(time)));
     }
 
-    private static List<Path> tlsFiles(LocalMember member) {
+    static List<Path> tlsFiles(LocalMember member) {
         Stream<Path> keys = Stream.of("key-file", "peer-key-file")
                 .flatMap(name -> member.settings().path(name).stream())
                 .map(SourcedValue::value);

@@ -24,6 +24,7 @@ import org.jspecify.annotations.Nullable;
  *     failure is not logged
  * @param preconditions the conditions that confirm a matching line, which may be old or forged. If a recovery is
  *     recommended, they must include evidence from the disk or the cluster
+ * @param recheck how a matching line is checked against the present
  * @param proof the conditions that prove the failure without a log line; empty if a log line is required
  * @param exclusions if any of these conditions is met, a more specific failure is reported instead
  * @param description a one-sentence summary of the failure
@@ -40,6 +41,7 @@ record Failure(
         Kind kind,
         List<Pattern> logPatterns,
         List<Condition> preconditions,
+        Recheck recheck,
         List<Condition> proof,
         List<Condition> exclusions,
         Function<Evidence, String> description,
@@ -92,6 +94,7 @@ record Failure(
         private Kind kind = Kind.CAUSE;
         private List<Condition> exclusions = List.of();
         private boolean retry;
+        private @Nullable Recheck recheck;
         private Optional<Data> data = Optional.empty();
         private List<Condition> preconditions = List.of(Evidence::notServing);
         private List<Condition> proof = List.of();
@@ -112,6 +115,12 @@ record Failure(
         /** Replaces the default precondition, {@link Evidence#notServing}. */
         Builder preconditions(Condition... conditions) {
             preconditions = List.of(conditions);
+            recheck = Recheck.BY_PRECONDITIONS;
+            return this;
+        }
+
+        Builder recheck(Recheck method) {
+            recheck = method;
             return this;
         }
 
@@ -188,12 +197,16 @@ record Failure(
         }
 
         Failure build(String warning, RecoveryAdvice recovery) {
+            if (recheck == null && !logPatterns.isEmpty()) {
+                throw new IllegalStateException(id + " does not say how its log line is checked against the present");
+            }
             return new Failure(
                     id,
                     severity,
                     recovery == RecoveryAdvice.RECOMMENDED ? Kind.DATA : kind,
                     List.copyOf(logPatterns),
                     preconditions,
+                    recheck == null ? Recheck.BY_PRECONDITIONS : recheck,
                     proof,
                     exclusions,
                     description,

@@ -28,6 +28,7 @@ import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.Redaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.health.advice.FindingSteps;
 import io.etcdagent.daemon.health.diagnosis.Failure.Severity;
@@ -38,6 +39,7 @@ import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
+import io.etcdagent.daemon.space.MemberQuotas;
 import io.etcdagent.protocol.Action;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.ControlAgent;
@@ -83,6 +85,7 @@ final class FailureCatalog {
     private static final String DO_NOT_RUN_AS_ROOT = "Do not run etcd as root to work around this.";
     private static final String DO_NOT_MODIFY_QUORUM = "Do not modify the members that form the quorum.";
     private static final String DO_NOT_ADD_AGAIN = "Do not add a member by hand that is already listed.";
+    private static final String DISK_MAY_FAIL = "If a failing disk is the cause, 'dmesg -T' shows its errors.";
     private static final Step CHECK_DISK =
             Step.here("Check the kernel log for disk errors", new Shell("dmesg -T | tail -50"));
 
@@ -247,9 +250,7 @@ final class FailureCatalog {
                     .preconditions(Evidence::notServing, DiskEvidence::walUnusable)
                     .provenBy(Evidence::notServing, DiskEvidence::walCorrupt)
                     .describe("The WAL of {member} is corrupt.")
-                    .explain("etcd can repair only a torn write at the end of the WAL.")
-                    .nextStep(CHECK_DISK)
-                    .thenRetry()
+                    .explain("etcd can repair only a torn write at the end of the WAL. " + DISK_MAY_FAIL)
                     .build(DO_NOT_WIPE, RECOMMENDED),
             failure(DiagnosisId.WAL_MISSING, FATAL)
                     .shows(Data.DAMAGED)
@@ -279,15 +280,16 @@ final class FailureCatalog {
             failure(DiagnosisId.DISK_FULL, FATAL)
                     .logPatterns("no space left on device", "disk quota exceeded")
                     .preconditions(DiskEvidence::diskFull)
+                    .recheck(Recheck.SPACE)
                     .provenBy(Evidence::notServing, DiskEvidence::diskFull)
-                    .describe("The file system of {data} is full.")
-                    .nextStep(
-                            "Free up space by deleting files that do not belong to etcd. To check",
-                            evidence -> new Shell("df -h " + ShellWords.quote(evidence.dataDirectory())))
+                    .describe(evidence -> "The file system of {data} is full."
+                            + evidence.present().leftovers().describe())
+                    .nextStep(FailureCatalog::freeSpace)
                     .thenRetry()
-                    .build("Do not delete files under {data}."),
+                    .build("Do not delete etcd's database, WAL or *.snap files under {data}."),
             // Likewise.
             failure(DiagnosisId.DISK_FAILING, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("input/output error", "structure needs cleaning")
                     .unless(ExitEvidence::cannotCreateDataDirectory, ExitEvidence::dataReturned)
                     .describe("The disk that holds {data} has failed{error}.")
@@ -295,7 +297,9 @@ final class FailureCatalog {
                     .nextStep("Repair or replace the disk. Then", Show.PROGRESS)
                     .build("Do not recover onto a failing disk.", OPERATOR_DECISION),
             failure(DiagnosisId.DATA_UNREADABLE, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("/member/[^\"]*: (?:permission denied|read-only file system)")
+                    .logPatterns("(?:failed to open WAL|open wal error).*(?:permission denied|read-only file system)")
                     .logPatterns("cannot access (?:data|member) directory")
                     .logPatterns("cannot write to (?:member|WAL) directory")
                     .logPatterns("failed to (?:list data directory|create snapshot directory)")
@@ -310,6 +314,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build(DO_NOT_RUN_AS_ROOT),
             failure(DiagnosisId.DATABASE_LOCKED, BLOCKING)
+                    .recheck(Recheck.LOCKS)
                     .logPatterns("db file is flocked by another process, or taking too long")
                     .logPatterns("another etcd process is using \"\" and holds the file lock")
                     .logPatterns("fileutil: file already locked")
@@ -329,10 +334,10 @@ final class FailureCatalog {
                     .logPatterns("unexpected fault address 0x")
                     .definedBy(Evidence::notServing, DiskEvidence::dataPresent, DiskEvidence::databaseCorrupt)
                     .describe("The database file of {member} is corrupt.")
-                    .nextStep(CHECK_DISK)
-                    .thenRetry()
+                    .explain(DISK_MAY_FAIL)
                     .build("Do not run bbolt surgery on a member that can be replaced.", RECOMMENDED),
             failure(DiagnosisId.CORRUPT_AT_START, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .shows(Data.SUSPECT)
                     .logPatterns("checkInitialHashKV failed", "found data inconsistency with peers")
                     .describe(
@@ -355,16 +360,19 @@ final class FailureCatalog {
             // Binary, settings and addresses
             statedError(
                     DiagnosisId.PORT_IN_USE,
+                    Recheck.PORTS,
                     "bind: address already in use",
                     "Stop the process that has the port, or change etcd's listen URLs. To find it",
                     new Shell("ss -ltnp")),
             statedError(
                     DiagnosisId.ADDRESS_NOT_AVAILABLE,
+                    Recheck.ADDRESSES,
                     "bind: cannot assign requested address|listen tcp[^\"]*no such host",
                     "Restore the address, or correct etcd's settings. To list the host's addresses",
                     new Shell("ip -br address")),
             statedError(
                     DiagnosisId.TLS_FILES,
+                    Recheck.TLS_FILES,
                     "open [^\"]*\\.(?:pem|crt|cert|key|cer)\\b[^\"]*: (?:no such file or directory|permission denied)"
                             + "|tls: private key does not match public key|tls: failed to find any PEM data"
                             + "|PEM inputs may have been switched|could not get certs",
@@ -372,11 +380,13 @@ final class FailureCatalog {
                     Control.SETTINGS),
             statedError(
                     DiagnosisId.NAME_NOT_IN_INITIAL_CLUSTER,
+                    Recheck.IMPOSSIBLE,
                     "couldn't find local name \"\" in the initial cluster configuration",
                     "Correct ETCD_NAME or ETCD_INITIAL_CLUSTER",
                     Control.SETTINGS),
             statedError(
                     DiagnosisId.PEER_URL_NOT_IN_INITIAL_CLUSTER,
+                    Recheck.IMPOSSIBLE,
                     "--initial-[a-z-]+ has .* but missing from --initial-[a-z-]+|failed to resolve .* to match --initial-cluster",
                     "Correct ETCD_NAME, ETCD_INITIAL_ADVERTISE_PEER_URLS or ETCD_INITIAL_CLUSTER",
                     Control.SETTINGS),
@@ -390,6 +400,7 @@ final class FailureCatalog {
                     .thenRetry()
                     .build(DO_NOT_REPLACE_INTACT_DATA),
             failure(DiagnosisId.WAL_DIR_IS_MOUNT_POINT, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns(
                             "(?:create wal error|failed to create WAL|temporary WAL directory).*: device or resource"
                                     + " busy")
@@ -400,12 +411,14 @@ final class FailureCatalog {
                     .thenRetry()
                     .build("Do not replace the member: nothing has been written yet."),
             failure(DiagnosisId.HOST_NOT_FOUND, BLOCKING)
+                    .recheck(Recheck.NAMES)
                     .logPatterns("failed to resolve URL Host", "failed resolving host .*no such host")
                     .describe("etcd on {member} could not resolve a host name in its peer URLs.")
                     .explain("etcd retries the lookup and does not join until it succeeds.")
                     .nextStep("Correct DNS, /etc/hosts or the URL. To test the result", FailureCatalog::resolvePeers)
                     .build(DO_NOT_MODIFY_DATA),
             failure(DiagnosisId.V2_LEFTOVERS, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("detected disallowed v2 WAL")
                     .logPatterns("detected disallowed custom content in v2store")
                     .logPatterns("illegal v2store content")
@@ -416,6 +429,7 @@ final class FailureCatalog {
                     .build(
                             "Do not upgrade any member until the v2 keys are deleted and every member has taken a new snapshot (see etcd's 3.6 upgrade guide)."),
             failure(DiagnosisId.VERSION_TOO_OLD, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("invalid downgrade; .*lower than determined cluster version")
                     .logPatterns("cluster cannot be downgraded")
                     .logPatterns(INCOMPATIBLE_CLUSTER)
@@ -427,6 +441,7 @@ final class FailureCatalog {
 
             // Membership
             failure(DiagnosisId.REMOVAL_APPLIED_TWICE, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("unexpected removal of unknown (?:remote )?peer")
                     .describe("This etcd version crashes when it applies a member removal a second time.")
                     .explain("This is a bug in etcd 3.3 and 3.5.0 (etcd-io/etcd#13119). The data is intact.")
@@ -442,6 +457,7 @@ final class FailureCatalog {
                     .explain("A removed member exits with status 0, and systemd may keep restarting it.")
                     .build("Do not start etcd with the same data: a removal is permanent.", RECOMMENDED),
             failure(DiagnosisId.INITIAL_CLUSTER_MISMATCH, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("error validating peerURLs .*member count is unequal")
                     .describe("ETCD_INITIAL_CLUSTER does not match the member list{difference}.")
                     .explain(
@@ -449,6 +465,7 @@ final class FailureCatalog {
                     .nextStep("List every member in the setting", Control.SETTINGS)
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.PEER_URL_MISMATCH, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("PeerURLs: no match found for existing member")
                     .logPatterns("unmatched member while checking PeerURLs")
                     .logPatterns("error validating peerURLs ")
@@ -459,12 +476,22 @@ final class FailureCatalog {
                             .optional())
                     .build(DO_NOT_ADD_AGAIN, OPERATOR_DECISION),
             failure(DiagnosisId.BOOTSTRAP_PEERS_UNREACHABLE, FATAL)
+                    .recheck(Recheck.IMPOSSIBLE)
                     .logPatterns("cannot fetch cluster info from peer urls")
                     .logPatterns("could not retrieve cluster information from the given (?i:urls)")
                     .describe("{member} could not join, because it reached none of its peers.")
                     .explain("A member without a WAL must fetch the member list from a peer.")
                     .nextStep(Step.here("To check the peers", Show.CAUSE).on(Place.OTHER_HOSTS))
                     .build("Do not create a new cluster: keep ETCD_INITIAL_CLUSTER_STATE=existing."),
+            failure(DiagnosisId.PEER_URL_MOVED, BLOCKING)
+                    .provenBy(Evidence::movedWithoutQuorum)
+                    .describe(evidence -> evidence.findMove()
+                            .map(move -> "The member list in etcd's data still has the old peer URL "
+                                    + Member.joinUrls(move.member().peerUrls()) + " for {member}, whose settings have "
+                                    + Redaction.redactUrls(move.joinConfiguredUrls()) + ".")
+                            .orElse("The member list in etcd's data still has the old peer URL of {member}."))
+                    .explain("The members dial only the URLs on that list, and changing it takes a quorum.")
+                    .build("Do not wipe a member or use --force-new-cluster by hand: the data is intact."),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(Evidence::twoClusters)
                     .unless(DiskEvidence::dataFromOtherCluster)
@@ -566,7 +593,9 @@ final class FailureCatalog {
                     .definedBy(alarmActive(Alarm.Type.NOSPACE))
                     // The alarm cannot be cleared until one of two clusters has been discarded.
                     .unless(Evidence::noServingVoter, Evidence::twoClusters)
-                    .describe("The database has reached its quota. etcd accepts only reads and deletes.")
+                    .describe(evidence -> MemberQuotas.of(evidence.cluster())
+                            .explainAlarm()
+                            .orElse("The database has reached its quota. etcd accepts only reads and deletes."))
                     .build("Do not raise the quota of all members until you know what is using the space."),
 
             // Exits without a more specific diagnosis
@@ -644,13 +673,40 @@ final class FailureCatalog {
     }
 
     /** Returns the entry for an error in etcd's settings whose log line says it all, in the words that the other hosts use for it. */
-    private static Failure statedError(DiagnosisId id, String regex, String fix, Action check) {
+    private static Failure statedError(DiagnosisId id, Recheck recheck, String regex, String fix, Action check) {
         return failure(id, FATAL)
                 .logPatterns(regex)
+                .recheck(recheck)
                 .describe("{member} is down because " + id.cause() + "{error}.")
                 .nextStep(fix, check)
                 .thenRetry()
                 .build("Do not wipe or replace the member, or disable TLS, to work around this.");
+    }
+
+    /**
+     * Returns the entry for a logged failure whose cause has gone. It has no fix, so the planner advises the plain start.
+     *
+     * @param now what the host looks like now, as a sentence
+     */
+    static Failure gone(Failure past, String now) {
+        String cause = switch (past.recheck()) {
+            case SPACE -> "its disk was full";
+            case TLS_FILES -> "a TLS file was missing";
+            case PORTS, ADDRESSES, NAMES, LOCKS, BY_PRECONDITIONS, IMPOSSIBLE ->
+                past.id().cause();
+        };
+        return failure(DiagnosisId.CAUSE_GONE, FATAL)
+                .describe("{member} is down because " + cause + ". " + now)
+                .build("Do not change its settings or its data before you have tried a start.");
+    }
+
+    private static List<Step> freeSpace(Evidence evidence) {
+        List<Step> steps = evidence.present().leftovers().steps();
+        return steps.isEmpty()
+                ? List.of(Step.here(
+                        "Free up space by deleting files that do not belong to etcd. To check",
+                        new Shell("df -h " + ShellWords.quote(evidence.dataDirectory()))))
+                : steps;
     }
 
     /** Returns the entry for a problem with etcd's next start. What to do about unusable data is up to the planner. */
@@ -920,8 +976,12 @@ final class FailureCatalog {
         if (line.message().startsWith(REJECTED_CLIENT)) {
             return Optional.empty();
         }
+        // The kernel's word outranks our guess that the data is damaged. A wrong path can be that damage.
+        boolean blamesHost = OsError.findIn(line.message())
+                .filter(error -> !error.isWrongPath())
+                .isPresent();
         for (Failure failure : ALL) {
-            if (inExitReport || failure.severity() != FATAL) {
+            if ((inExitReport || failure.severity() != FATAL) && !(blamesHost && failure.kind() == DATA)) {
                 for (Pattern pattern : failure.logPatterns()) {
                     Matcher matcher = pattern.matcher(line.message());
                     if (matcher.find()) {

@@ -19,6 +19,7 @@ import io.etcdagent.daemon.health.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.health.diagnosis.Failure.Kind;
 import io.etcdagent.daemon.health.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.host.systemd.OsError;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.preflight.HostPreflight;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
@@ -163,6 +164,12 @@ final class FailureMatcher {
                     currentLine = evidence.log().quoteStartFailure();
                 }
                 matches.add(new Match(failure, quotesExit ? exitLine : currentLine, proof, true));
+            } else if (line.isPresent() && hasGone(failure, evidence)) {
+                if (exitLine.isPresent()) {
+                    String now =
+                            evidence.present().stillHolds(failure.recheck()).message();
+                    matches.add(new Match(FailureCatalog.gone(failure, now), line, List.of(), false));
+                }
             } else if (line.isPresent()) {
                 List<ConditionResult> preconditions = evaluate(failure.preconditions(), evidence);
                 if (isConfirmed(failure, preconditions) || !isContradicted(failure, preconditions, evidence)) {
@@ -208,6 +215,28 @@ final class FailureMatcher {
         return candidate.local()
                 && matches.subList(0, matches.indexOf(candidate)).stream()
                         .anyMatch(earlier -> earlier.failure().id() == DiagnosisId.WIPED);
+    }
+
+    /**
+     * Returns whether the host no longer has the fault that etcd has logged. The agent may not see the host as etcd does, so
+     * it does not trust that against a change that could explain the fault, or while new attempts keep failing.
+     */
+    private static boolean hasGone(Failure failure, Evidence evidence) {
+        Optional<OsError> error = ExitEvidence.osError(evidence);
+        // A free disk says nothing of a user's quota, and a readable file nothing of its content or of etcd's sandbox.
+        boolean sameFault = switch (failure.recheck()) {
+            case SPACE -> error.equals(Optional.of(OsError.NO_SPACE));
+            case TLS_FILES -> error.equals(Optional.of(OsError.NOT_FOUND));
+            case PORTS, ADDRESSES, NAMES, LOCKS, BY_PRECONDITIONS, IMPOSSIBLE -> true;
+        };
+        return sameFault
+                && evidence.present().stillHolds(failure.recheck()).isUnmet()
+                && evidence.observation().unitMatches(UnitState::isDown)
+                && evidence.context().intent() != Assessment.Intent.KEEP_RUNNING
+                && evidence.findings()
+                        .localChange()
+                        .filter(change -> change.couldExplain(failure.id()))
+                        .isEmpty();
     }
 
     private static boolean isContradicted(Failure failure, List<ConditionResult> preconditions, Evidence evidence) {
@@ -258,6 +287,7 @@ final class FailureMatcher {
                 && failures.stream()
                         .anyMatch(match -> match.canExplainExit()
                                 && match.line().isPresent()
+                                && match.failure().id() != DiagnosisId.CAUSE_GONE
                                 // That line is not etcd's, and the preflight may know more.
                                 && match.failure().id() != DiagnosisId.UNIT_SETUP_FAILED);
         List<Match> matches = new ArrayList<>(failures);
@@ -360,16 +390,19 @@ final class FailureMatcher {
 
     /** Returns the latest matching log line for each failure. */
     private static Map<DiagnosisId, String> findFailureLogLines(Evidence evidence) {
-        InvocationLog invocation = evidence.log().relevantInvocation();
         Map<DiagnosisId, String> loggedLines = new EnumMap<>(DiagnosisId.class);
-        Stream.concat(
-                        invocation.linesSinceMembershipChange().stream()
-                                .map(line -> FailureCatalog.findLogMatch(line, false)),
-                        invocation.exitReport().stream().map(line -> FailureCatalog.findLogMatch(line, true)))
-                .flatMap(Optional::stream)
+        findLogMatches(evidence.log().relevantInvocation())
                 .forEach(match -> loggedLines.put(
                         FirstStartEvidence.interpret(match.failure().id(), match.quote(), evidence), match.quote()));
         return loggedLines;
+    }
+
+    static Stream<FailureCatalog.LogMatch> findLogMatches(InvocationLog invocation) {
+        return Stream.concat(
+                        invocation.linesSinceMembershipChange().stream()
+                                .map(line -> FailureCatalog.findLogMatch(line, false)),
+                        invocation.exitReport().stream().map(line -> FailureCatalog.findLogMatch(line, true)))
+                .flatMap(Optional::stream);
     }
 
     private static List<ConditionResult> evaluate(List<Condition> conditions, Evidence evidence) {
@@ -386,6 +419,11 @@ final class FailureMatcher {
         }
         match.results()
                 .forEach(result -> reasons.add(result.isMet() ? result.message() : "Unconfirmed: " + result.message()));
+        if (!match.proven()
+                && failure.recheck() != Recheck.BY_PRECONDITIONS
+                && !evidence.present().stillHolds(failure.recheck()).isUnmet()) {
+            reasons.add(evidence.present().stillHolds(failure.recheck()).message());
+        }
         RecoveryAdvice recovery = failure.recovery();
         boolean losesWrites = assessment.uniqueWrites().level() != UniqueWrites.Level.NONE;
         if (recovery == RecoveryAdvice.RECOMMENDED) {

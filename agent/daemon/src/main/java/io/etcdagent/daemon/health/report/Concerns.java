@@ -92,8 +92,13 @@ public record Concerns(List<Concern> all, List<Concern> cluster, List<Concern> n
         List<Concern> ownFindings =
                 findings.stream().filter(finding -> isAboutNode(finding, view)).toList();
 
-        List<Concern> all = sort(
-                List.of(dataLoss, quorum, inputs.diagnosis(), alarms, findings, host, members, maintenance, checks));
+        // Without a quorum, only this host knows its own cause. One that is no member cannot be why the quorum is
+        // missing.
+        List<Concern> ownCause = inputs.diagnosis().stream()
+                .filter(cause -> !cause.reason().memberIds().isEmpty())
+                .toList();
+        List<Concern> all = sort(List.of(
+                dataLoss, ownCause, quorum, inputs.diagnosis(), alarms, findings, host, members, maintenance, checks));
         List<Concern> warnings = Stream.concat(
                         health.findings().stream()
                                 .filter(finding -> finding.rank(view).harm() == Harm.NONE)

@@ -179,7 +179,14 @@ final class IncidentDetector {
         // One or two voters cannot spare any. After a planned reboot, the agent may start before the network.
         boolean expected = (voters.size() <= 2 && planned.stream().anyMatch(voters::contains))
                 || (leadership == null && planned.stream().anyMatch(view::isLocal));
-        Cause cause = toCause(silent, causes.stream(), view);
+        // That this host's etcd is stopped explains its own outage, but not that of the cluster.
+        Cause cause = toCause(
+                silent,
+                causes.stream()
+                        .filter(concern -> !(concern.has(Symptom.DOWN)
+                                && concern.reason().local()
+                                && concern.rank().basis() == Basis.INFERRED)),
+                view);
         return new Condition(IncidentKind.NO_QUORUM, cause, MIN_READ_OUTAGE, expected);
     }
 

@@ -198,7 +198,6 @@ public final class IncidentHistory implements IncidentLog {
 
     /** Logs the cluster's health unless only its messages have changed, which contain timings. */
     private void logIfChanged(Findings findings, Concerns concerns) {
-        ClusterView view = findings.view();
         List<String> subjects = concerns.cluster().stream()
                 .map(concern -> concern.reason().id() + concern.reason().memberIds())
                 .toList();

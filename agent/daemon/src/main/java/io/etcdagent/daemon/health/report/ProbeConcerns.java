@@ -137,7 +137,10 @@ final class ProbeConcerns {
                 concerns.add(Concern.of(
                                 alarm.is(Alarm.Type.CORRUPT) ? DiagnosisId.CORRUPT : DiagnosisId.ALARM,
                                 harm,
-                                "Alarm " + alarm.kind() + " is active on " + name(alarm.member()) + ".")
+                                view.isOrphaned(alarm)
+                                        ? "An old " + alarm.kind() + " alarm is still active, although its member "
+                                                + name(alarm.member()) + " has been removed."
+                                        : "Alarm " + alarm.kind() + " is active on " + name(alarm.member()) + ".")
                         .about(List.of(alarm.member())));
             }
         }

@@ -36,7 +36,10 @@ public enum Check implements WireEnum {
             "50%",
             "Free pages count against the quota and are copied with every snapshot. The upstream etcd"
                     + " alert fires at 50%."),
-    CERTIFICATE_EXPIRY(Unit.SECONDS, "7d", "Members and clients cannot connect once a certificate expires."),
+    CERTIFICATE_EXPIRY(
+            Unit.SECONDS,
+            "7d",
+            "Members and clients cannot connect once a certificate expires. A CA warns up to 90 days ahead."),
     OPEN_FILES(
             Unit.PERCENT,
             "80%",

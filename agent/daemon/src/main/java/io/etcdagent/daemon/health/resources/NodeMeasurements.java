@@ -18,6 +18,7 @@ import java.util.Optional;
  * @param etcdMetricsFailure the error from the latest scrape
  * @param autoCompaction whether etcd is configured to compact its history
  * @param disks the file systems of etcd's data and WAL, or empty if their paths are unknown
+ * @param leftovers looked for only while the data's file system is short of space
  * @param certificates the certificate and CA files of etcd and the agent
  * @param process the local etcd process, or empty if it is not running or cannot be inspected
  * @param timestampNanos the time of the measurement, on a monotonic clock
@@ -29,6 +30,7 @@ public record NodeMeasurements(
         AutoCompaction autoCompaction,
         DatabaseHistory history,
         List<DiskSpace> disks,
+        Leftovers leftovers,
         List<CertificateFile> certificates,
         Optional<ProcessStats> process,
         long timestampNanos) {
@@ -42,6 +44,9 @@ public record NodeMeasurements(
      */
     public record DiskSpace(Path directory, long total, long free, Optional<String> failure) {
 
+        /** The least free space with which etcd will not soon fail: two WAL segments, which it preallocates. */
+        private static final long MIN_FREE_BYTES = 128L << 20;
+
         public static DiskSpace of(Path directory) {
             try {
                 FileStore store = Files.getFileStore(directory);
@@ -50,6 +55,15 @@ public record NodeMeasurements(
                 return new DiskSpace(
                         directory, 0, 0, Optional.of("cannot query the file system of " + directory + ": " + e));
             }
+        }
+
+        /** Returns whether the free space is below a percentage, or so little that etcd will soon fail. */
+        boolean isShort(double minPercent) {
+            return failure.isEmpty() && (isNearlyFull() || freePercent() < minPercent);
+        }
+
+        public boolean isNearlyFull() {
+            return free < MIN_FREE_BYTES;
         }
 
         double freePercent() {

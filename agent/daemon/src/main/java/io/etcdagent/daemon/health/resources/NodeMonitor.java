@@ -395,13 +395,21 @@ public final class NodeMonitor implements AutoCloseable {
 
     /** Adds the disks, the certificates and the process to the last scrape. */
     private NodeMeasurements measureHost(Sources sources, Optional<String> failure, Quota quota, long scrapeNanos) {
+        List<DiskSpace> disks = readVolumes(sources.directories());
+        Leftovers leftovers = disks.stream()
+                .limit(1)
+                .filter(data -> data.isShort(thresholds.getOrDefault(Check.DISK_FREE, 0.0)))
+                .map(data -> Leftovers.find(data.directory(), etcdPid.getAsLong()))
+                .findFirst()
+                .orElse(Leftovers.NONE);
         return new NodeMeasurements(
                 failure.isPresent() ? List.of() : List.copyOf(metrics),
                 failure,
                 quota,
                 sources.autoCompaction(),
                 history,
-                readVolumes(sources.directories()),
+                disks,
+                leftovers,
                 readCertificates(sources.certificates()),
                 ProcessStats.read(etcdPid.getAsLong()),
                 scrapeNanos);

@@ -31,6 +31,7 @@ import io.etcdagent.protocol.Step;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
@@ -63,9 +64,6 @@ public record Thresholds(
     /** The age beyond which a measurement is stale: three times the measurement interval. */
     private static final Duration MAX_MEASUREMENT_AGE = Duration.ofMinutes(3);
 
-    /** The least free space with which etcd will not soon fail: two WAL segments, which it preallocates. */
-    private static final long MIN_FREE_BYTES = 128L << 20;
-
     /** The usage of the open file limit at which the check becomes critical. */
     private static final double CRITICAL_PERCENT = 95;
 
@@ -92,6 +90,7 @@ public record Thresholds(
 
     private static final int DEFAULT_CLIENT_PORT = 2379;
 
+    private static final Duration CA_LEAD_TIME = Duration.ofDays(90);
     private static final Duration CRITICAL_EXPIRY_WINDOW = Duration.ofDays(1);
 
     /** Thrown when a check cannot be evaluated. The message states the reason. */
@@ -167,16 +166,26 @@ public record Thresholds(
             throw new NoResultException(failure.get());
         }
         DiskSpace disk = disks.stream()
-                .min(comparing((DiskSpace candidate) -> candidate.free() >= MIN_FREE_BYTES)
+                .min(comparing((DiskSpace candidate) -> !candidate.isNearlyFull())
                         .thenComparingDouble(DiskSpace::freePercent))
                 .orElseThrow(() -> new NoResultException("etcd's data directory is unknown"));
+        Leftovers leftovers = disk.equals(disks.get(0)) ? requireMeasurement().leftovers() : Leftovers.NONE;
         return evaluate(
                 Check.DISK_FREE,
                 disk.freePercent(),
-                disk.free() < MIN_FREE_BYTES,
+                disk.isNearlyFull(),
                 FileSize.format(disk.free()) + " of " + FileSize.format(disk.total()) + " is free on "
                         + disk.directory() + " (" + formatPercent(disk.freePercent()) + ", threshold "
-                        + formatPercent(threshold(Check.DISK_FREE)) + ").",
+                        + formatPercent(threshold(Check.DISK_FREE)) + ")."
+                        + (disk.isNearlyFull() && disk.freePercent() >= threshold(Check.DISK_FREE)
+                                ? " That is too little for etcd's next WAL files."
+                                : "")
+                        + leftovers.describe(),
+                (leftovers.steps().isEmpty() ? findOtherFiles(disk) : leftovers.steps()).toArray(Step[]::new));
+    }
+
+    private static List<Step> findOtherFiles(DiskSpace disk) {
+        return List.of(
                 Step.manual("Enlarge the file system or delete unrelated files. Never delete anything in member/"),
                 Step.here(
                         "To check the disk usage",
@@ -210,9 +219,19 @@ public record Thresholds(
                 state(warning, quota.isCriticalAt(size)),
                 "Database size is " + FileSize.format(size) + " of a " + quota.describe() + " quota ("
                         + formatPercent(usedPercent) + ", threshold " + formatPercent(threshold(Check.QUOTA_USAGE))
-                        + ")." + describeEstimate(timeLeft),
+                        + ")." + describeEstimate(timeLeft)
+                        + (quota.isNearlyFilledBy(size) && keepsAllRevisions(node)
+                                ? " It has never been compacted, so it keeps every old revision."
+                                : ""),
                 usedPercent,
                 Steps.SHOW_SPACE);
+    }
+
+    private static boolean keepsAllRevisions(NodeMeasurements node) {
+        return node.history()
+                .uncompactedPeriod()
+                .filter(period -> period.compactRevision() == 0)
+                .isPresent();
     }
 
     private static Optional<Duration> timeUntilQuota(NodeMeasurements node) {
@@ -302,6 +321,8 @@ public record Thresholds(
         int certificateCount = 0;
         String nextExpiry = "";
         List<String> expiring = new ArrayList<>();
+        boolean authorityExpires = false;
+        boolean leafExpires = false;
         for (CertificateFile file : files) {
             for (CertificateInfo certificate : file.certificates()) {
                 double secondsLeft = seconds(Duration.between(now, certificate.notAfter()));
@@ -315,8 +336,13 @@ public record Thresholds(
                     minSecondsLeft = secondsLeft;
                     nextExpiry = description;
                 }
-                if (Check.CERTIFICATE_EXPIRY.isViolated(secondsLeft, threshold(Check.CERTIFICATE_EXPIRY))) {
-                    expiring.add(description);
+                boolean lastAuthority = file.isCaBundle() && file.expiry().equals(Optional.of(certificate.notAfter()));
+                double lead = Math.max(
+                        threshold(Check.CERTIFICATE_EXPIRY), lastAuthority ? seconds(leadTime(certificate)) : 0);
+                if (Check.CERTIFICATE_EXPIRY.isViolated(secondsLeft, lead)) {
+                    expiring.add((lastAuthority ? "The CA in " : "") + description);
+                    authorityExpires |= lastAuthority;
+                    leafExpires |= !lastAuthority;
                 }
             }
         }
@@ -329,21 +355,37 @@ public record Thresholds(
             return ok(Check.CERTIFICATE_EXPIRY, "No certificate is in use.");
         }
         Instant criticalCutoff = now.plus(CRITICAL_EXPIRY_WINDOW);
-        return evaluate(
+        return view(
                 Check.CERTIFICATE_EXPIRY,
-                minSecondsLeft,
-                files.stream().flatMap(file -> file.expiry().stream()).anyMatch(criticalCutoff::isAfter),
+                state(
+                        !expiring.isEmpty(),
+                        files.stream().flatMap(file -> file.expiry().stream()).anyMatch(criticalCutoff::isAfter)),
                 expiring.isEmpty()
                         ? "Next certificate to expire (" + certificateCount + " checked): " + nextExpiry + "."
                         : String.join(". ", expiring) + ".",
-                new Step(
-                        Place.HERE,
-                        "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart",
-                        spelling.supervisor() == Supervisor.KUBELET
-                                ? List.of(KubeadmSpelling.RENEW_CERTIFICATES)
-                                : List.of(),
-                        null),
-                Step.manual(CA_ROTATION_GUIDE).optional());
+                minSecondsLeft,
+                renewalSteps(authorityExpires, leafExpires).toArray(Step[]::new));
+    }
+
+    /** A new CA takes restarts of all members and a change in every client. A short-lived one is renewed by a program. */
+    private static Duration leadTime(CertificateInfo authority) {
+        Duration lifetime = Duration.between(authority.notBefore(), authority.notAfter());
+        return Collections.min(List.of(CA_LEAD_TIME, lifetime.dividedBy(4)));
+    }
+
+    private List<Step> renewalSteps(boolean authority, boolean leaf) {
+        Step renew = new Step(
+                Place.HERE,
+                "Renew the certificate in place. etcd and the agent reload certificates and keys without a restart",
+                spelling.supervisor() == Supervisor.KUBELET ? List.of(KubeadmSpelling.RENEW_CERTIFICATES) : List.of(),
+                null);
+        if (!authority) {
+            return List.of(renew, Step.manual(CA_ROTATION_GUIDE).optional());
+        }
+        Step replace = Step.manual(
+                "Renew the CA on all members and clients. etcd loads it only when it starts, so every member needs a restart. Follow "
+                        + Guides.CERTIFICATES);
+        return leaf ? List.of(replace, renew) : List.of(replace);
     }
 
     private CheckView openFiles() throws NoResultException {

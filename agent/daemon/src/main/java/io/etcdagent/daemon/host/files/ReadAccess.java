@@ -64,7 +64,8 @@ public final class ReadAccess {
                 // A command that root runs on this path could be redirected to any other file.
                 return new Denial(
                         reason,
-                        "Check where the path leads before you grant access: namei -l " + ShellWords.quote(absolute));
+                        "Check where the path leads before you grant access, with 'namei -l "
+                                + ShellWords.quote(absolute) + "'");
             }
             if (!Files.isExecutable(directory)) {
                 return new Denial(
@@ -79,9 +80,10 @@ public final class ReadAccess {
     private static String grant(Path path, String permissions, String user, boolean useGroup) {
         String quoted = ShellWords.quote(path);
         return useGroup && path.normalize().startsWith("/etc") && isControlledByRoot(path) && hasGroup(path, "root")
-                ? "To grant access: chgrp " + user + " " + quoted + " && chmod g+" + permissions + " " + quoted
-                : "To grant access, install the acl package and run: setfacl -m u:" + user + ":" + permissions + " "
-                        + quoted;
+                ? "To grant access, run 'chgrp " + user + " " + quoted + " && chmod g+" + permissions + " " + quoted
+                        + "'"
+                : "To grant access, install the acl package and run 'setfacl -m u:" + user + ":" + permissions + " "
+                        + quoted + "'";
     }
 
     private static boolean hasGroup(Path path, String group) {

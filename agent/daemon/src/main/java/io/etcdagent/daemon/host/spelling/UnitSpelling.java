@@ -69,6 +69,9 @@ public record UnitSpelling(String unit, Supplier<LogPlace> log) implements Spell
             // Only the operator knows how the hosts are reached.
             return Action.Ctl.PROGRAM + " --host ALL_HOSTS " + ShellWords.join(ctl.arguments());
         }
+        if (action instanceof Action.Ctl ctl) {
+            return ctl.line(place);
+        }
         if (action instanceof Control control) {
             return line(control);
         }

@@ -4,6 +4,7 @@ import io.etcdagent.daemon.cluster.assessment.LocalIdentity;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.host.spelling.Guides;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -13,6 +14,7 @@ import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.HealthReport.CheckView;
 import io.etcdagent.protocol.NextStep;
+import java.nio.file.Files;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -22,8 +24,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds what is wrong with the setup of a running member: it will not start at boot, its JSON gateway does not work, or
- * it has data of the v2 API. Runs on the thread of {@link PreflightMonitor}.
+ * Finds what is wrong with the setup of a running member: it will not start at boot, other hosts cannot use it, its JSON gateway does not work, or it has data of the v2 API. Runs on the thread of {@link PreflightMonitor}.
  */
 public final class SetupChecks {
     private static final Logger log = LoggerFactory.getLogger(SetupChecks.class);
@@ -34,12 +35,19 @@ public final class SetupChecks {
     private static final Duration V2_READ_TIMEOUT = Duration.ofSeconds(3);
 
     /** One run of etcd. */
-    private record Invocation(Optional<String> id, String version) {}
+    private record Invocation(Optional<String> id, String version, boolean alone) {}
 
     private record Result(
             Invocation invocation, HttpApiProbe probe, boolean hasHiddenV2Keys, List<CheckView> warnings) {}
 
+    /** Reads what the unit would start. */
+    @FunctionalInterface
+    public interface NextStartReader {
+        NextStart read() throws UnitException;
+    }
+
     private final EtcdUnit unit;
+    private final NextStartReader nextStart;
     private final LocalIdentity identity;
     private final EtcdHttp http;
     private final Time time;
@@ -49,8 +57,9 @@ public final class SetupChecks {
 
     private volatile @Nullable Result latest;
 
-    public SetupChecks(EtcdUnit unit, LocalIdentity identity, EtcdHttp http, Time time) {
+    public SetupChecks(EtcdUnit unit, NextStartReader nextStart, LocalIdentity identity, EtcdHttp http, Time time) {
         this.unit = unit;
+        this.nextStart = nextStart;
         this.identity = identity;
         this.http = http;
         this.time = time;
@@ -59,7 +68,10 @@ public final class SetupChecks {
     void onHealthCheck(ClusterView view, Optional<UnitState> state) {
         current = view.localMember()
                 .flatMap(member -> view.status(member.id()))
-                .map(status -> new Invocation(state.flatMap(UnitState::invocationId), status.version()))
+                .map(status -> new Invocation(
+                        state.flatMap(UnitState::invocationId),
+                        status.version(),
+                        view.allMembers().size() == 1))
                 .orElse(null);
     }
 
@@ -86,6 +98,9 @@ public final class SetupChecks {
                     unit.spelling().here("To enable it", Control.ENABLE)));
         }
         Optional<LocalMember> settings = identity.settings();
+        settings.filter(member -> invocation.alone() && LoopbackCheck.listensOnlyOnLoopback(member.settings()))
+                .flatMap(member -> checkLoopback())
+                .ifPresent(warnings::add);
         settings.flatMap(member -> probe.findGatewayFault(member, invocation.version()))
                 .ifPresent(fault -> warnings.add(CheckView.warning(
                         DiagnosisId.JSON_GATEWAY,
@@ -115,6 +130,15 @@ public final class SetupChecks {
                     NextStep.manual(V2_REMEDY)));
         }
         latest = new Result(invocation, probe, hasHiddenV2Keys, List.copyOf(warnings));
+    }
+
+    private Optional<CheckView> checkLoopback() {
+        try {
+            return LoopbackCheck.check(nextStart.read(), Files::exists);
+        } catch (UnitException e) {
+            log.debug("Cannot tell where etcd's settings come from: {}", e.getMessage());
+            return Optional.empty();
+        }
     }
 
     private boolean mayStartAtBoot() {

@@ -8,6 +8,8 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.coordination.SharedState.CachedDisruption;
+import io.etcdagent.daemon.cluster.probe.EtcdMetrics;
+import io.etcdagent.daemon.cluster.probe.EtcdMetrics.Histogram;
 import io.etcdagent.daemon.cluster.view.Findings;
 import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.model.Quota;
@@ -15,6 +17,7 @@ import io.etcdagent.daemon.etcd.settings.AutoCompaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.health.resources.DatabaseHistory;
+import io.etcdagent.daemon.health.resources.Leftovers;
 import io.etcdagent.daemon.health.resources.NodeMeasurements;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.operation.PendingWork;
@@ -38,7 +41,9 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalDouble;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -101,6 +106,24 @@ class AgentMetricsIT {
     }
 
     @Test
+    void writeHealth_problem_hasLabelsFromTheTableAndNotFromItsMessage() {
+        AgentMetrics.writeHealth(page, Findings.of(observation().cluster()), report());
+
+        assertEquals(
+                1,
+                parsePage()
+                        .findAll(
+                                "etcd_agent_problem",
+                                "member",
+                                "m1",
+                                "problem",
+                                "slow-disk",
+                                "cause",
+                                DiagnosisId.SLOW_DISK.cause())
+                        .size());
+    }
+
+    @Test
     void writeDisruption_malformedTimestamp_omitsOnlyStartTime() {
         AgentMetrics.writeDisruption(page, disruption("not a timestamp"));
         Exposition exposition = parsePage();
@@ -159,6 +182,7 @@ class AgentMetricsIT {
                         AutoCompaction.OFF,
                         DatabaseHistory.EMPTY,
                         List.of(),
+                        Leftovers.NONE,
                         files,
                         Optional.empty(),
                         0));
@@ -244,8 +268,17 @@ class AgentMetricsIT {
 
     private static NodeMeasurements measurements(long quota) {
         CertificateInfo certificate = certificate(false, 1_800_000_000);
+        Histogram syncs = new Histogram(List.of(new Histogram.Bucket(0.001, 3)), 4, 0.01);
         return new NodeMeasurements(
-                List.of(),
+                List.of(new EtcdMetrics(
+                        0,
+                        syncs,
+                        syncs,
+                        new Quota(quota),
+                        OptionalDouble.empty(),
+                        0,
+                        false,
+                        new EtcdMetrics.Load(0, 0, 0, Map.of(), Map.of()))),
                 Optional.empty(),
                 new Quota(quota),
                 AutoCompaction.OFF,
@@ -253,6 +286,7 @@ class AgentMetricsIT {
                 List.of(
                         new DiskSpace(Path.of("/var/lib/etcd"), 100, 60, Optional.empty()),
                         new DiskSpace(Path.of("/var/lib/wal"), 0, 0, Optional.of("stale handle"))),
+                Leftovers.NONE,
                 List.of(
                         new CertificateFile(Path.of("/pki/client.pem"), List.of(certificate), Optional.empty()),
                         new CertificateFile(Path.of("/pki/missing.pem"), List.of(), Optional.of("no such file"))),

@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.cluster.rollback;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
@@ -53,6 +54,9 @@ class RollbackDetectorTest {
     private final Map<String, String> logs = new HashMap<>();
     private int checkCount;
     private int logReadCount;
+
+    /** What systemd reports when it is asked again. By default, the invocation of the check has ended. */
+    private Optional<String> invocationAfterCheck = Optional.empty();
 
     @AfterEach
     void disconnect() {
@@ -130,6 +134,20 @@ class RollbackDetectorTest {
 
         assertEquals(DataLoss.NONE, detector.losses());
         assertEquals(Map.of(), detector.marks().observed());
+    }
+
+    /** Data that is lost in a member's first seconds must not pass for a first start. */
+    @Test
+    void evaluate_firstObservationConfirmedBySystemd_setsMarkAtOnce() {
+        logStartup("A", 0, 0);
+        invocationAfterCheck = Optional.of("A");
+        evaluate(open(), "A", Observations.voter(1, 100));
+
+        RollbackDetector rebooted = open();
+        logStartup("B", 0, 0);
+        evaluate(rebooted, "B", Observations.unreachable(1));
+
+        assertNotEquals(DataLoss.NONE, rebooted.losses());
     }
 
     /** The entries may not have been synced yet. */
@@ -333,14 +351,10 @@ class RollbackDetectorTest {
     private RollbackDetector open() {
         return new RollbackDetector(
                 directory,
-                new FakeUnit(
-                        () -> {
-                            throw new AssertionError("unexpected query of the unit state");
-                        },
-                        invocationId -> {
-                            logReadCount++;
-                            return List.of(logs.getOrDefault(invocationId, ""));
-                        }),
+                new FakeUnit(() -> ClusterFixture.unit(ActiveState.ACTIVE, invocationAfterCheck), invocationId -> {
+                    logReadCount++;
+                    return List.of(logs.getOrDefault(invocationId, ""));
+                }),
                 Optional::empty,
                 connections,
                 "/test/high-water/",

@@ -56,6 +56,7 @@ import io.etcdagent.daemon.restore.RebuildGates;
 import io.etcdagent.daemon.space.ClearAlarmGates;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -114,6 +115,17 @@ public final class RepairPlannerTest {
             Optional.empty(),
             Optional.empty());
 
+    private static final LocalMember MOVED_SETTINGS = new LocalMember(
+            EtcdSettings.of(
+                    Map.of("name", "m1", "initial-cluster", "m1=http://n1:2380,m2=http://n2:2380,m3=http://n3:2380"),
+                    "in a test",
+                    Path.of("/")),
+            Optional.empty(),
+            Optional.empty(),
+            Optional.empty(),
+            Optional.empty(),
+            Optional.empty());
+
     private enum Peers {
         HEALTHY,
         ONE_DEAD,
@@ -146,6 +158,7 @@ public final class RepairPlannerTest {
         SLOW_LEADER,
         FREQUENT_ELECTIONS,
         CHANGED_PEER_URL,
+        ALL_MOVED,
         NO_MEMBER_LIST,
         AGENT_REJECTED,
         REFUSING_PEER,
@@ -255,11 +268,19 @@ public final class RepairPlannerTest {
                     new SourcedValue<>(List.of(URI.create("http://127.0.0.1:2390")), "a test", true);
             return new Host(
                     new NodeIdentity("m1", "1", "etcd", "systemd", spelling),
-                    Optional.of(POD_SETTINGS).filter(ignored -> spelling.supervisor() == Supervisor.KUBELET),
+                    spelling.supervisor() == Supervisor.KUBELET
+                            ? Optional.of(POD_SETTINGS)
+                            : Optional.of(MOVED_SETTINGS).filter(ignored -> complication == Complication.ALL_MOVED),
                     Optional.of(new RebuildSource(Optional.empty(), 9)),
                     Optional.of(new PeerSettings(newUrl, true, Optional.of(List.of(ClusterFixture.peerUrl(1)))))
                             .filter(ignored -> complication == Complication.CHANGED_PEER_URL),
                     Optional.empty());
+        }
+
+        Optional<DiagnosisId> failure(Spelling spelling) {
+            return Optional.of(DiagnosisId.PEER_URL_MOVED)
+                    .filter(ignored ->
+                            complication == Complication.ALL_MOVED && spelling.supervisor() == Supervisor.SYSTEMD);
         }
 
         Optional<Remedy> remedy() {
@@ -305,6 +326,9 @@ public final class RepairPlannerTest {
                 return false;
             }
             if (complication == Complication.RESTORED_CLUSTER && (!isListed() || peers != Peers.HEALTHY)) {
+                return false;
+            }
+            if (complication == Complication.ALL_MOVED && (!isListed() || peers != Peers.ALL_UNREACHABLE)) {
                 return false;
             }
             ClusterView view = fixture().cluster();
@@ -369,6 +393,7 @@ public final class RepairPlannerTest {
         Stream.of(Complication.values())
                 .forEach(complication -> enumerate(3, Peers.HEALTHY, Incident.NONE, complication));
         enumerate(3, Peers.ALL_DEAD, Incident.NONE, Complication.SHORT_OUTAGE);
+        enumerate(3, Peers.ALL_UNREACHABLE, Incident.NONE, Complication.ALL_MOVED);
     }
 
     @Test
@@ -446,7 +471,7 @@ public final class RepairPlannerTest {
                         world.complication() == Complication.REFUSING_PEER ? target.servingVoters() : List.of(),
                         false,
                         "",
-                        Optional.empty(),
+                        world.failure(spelling),
                         Optional.empty(),
                         List.of(),
                         Optional.empty());
@@ -524,7 +549,7 @@ public final class RepairPlannerTest {
                 || state.target().members().isEmpty()) {
             return Optional.empty();
         }
-        String command = line.split(" ", 3)[1];
+        String command = line.replaceFirst(" --host \\S+", "").split(" ", 3)[1];
         if (command.equals("start")
                 && (state.needsNewData()
                         || (world.incident() == Incident.LOST_WRITES

@@ -155,7 +155,8 @@ final class DiskReaderTest {
                         new FakeUnit(),
                         () -> Optional.of(member(directory)),
                         Optional::empty,
-                        newReader(LockTable.system(), System::nanoTime))
+                        newReader(LockTable.system(), System::nanoTime),
+                        (recheck, local) -> Present.UNCHECKED)
                 .examine(evidence.observation(), evidence.context())
                 .report();
     }
@@ -290,7 +291,8 @@ final class DiskReaderTest {
                         unit,
                         () -> Optional.of(member),
                         Optional::empty,
-                        newReader(LockTable.system(), System::nanoTime))
+                        newReader(LockTable.system(), System::nanoTime),
+                        (recheck, local) -> Present.UNCHECKED)
                 .examine(evidence.observation(), evidence.context())
                 .report();
     }

@@ -23,6 +23,7 @@ import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
+import io.etcdagent.daemon.health.resources.Leftovers;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.host.spelling.Spelling;
@@ -76,6 +77,7 @@ public final class EvidenceFixture {
             DATA.toString(),
             "initial-advertise-peer-urls",
             ClusterFixture.peerUrl(1).toString()));
+    private final Map<Recheck, Evidence.ConditionResult> rechecks = new HashMap<>();
     private UniqueWrites uniqueWrites = UniqueWrites.NONE;
     private Spelling spelling = new UnitSpelling("etcd.service");
     private Intent intent = Intent.NONE;
@@ -247,6 +249,11 @@ public final class EvidenceFixture {
         return this;
     }
 
+    EvidenceFixture recheck(Recheck recheck, boolean stillHolds) {
+        rechecks.put(recheck, Evidence.ConditionResult.of(stillHolds, stillHolds ? "It still is." : "No longer."));
+        return this;
+    }
+
     EvidenceFixture diskUnknown() {
         disk = Optional.empty();
         return this;
@@ -351,6 +358,7 @@ public final class EvidenceFixture {
                         List.of(),
                         false,
                         rebuildSource),
+                new Present(rechecks, Leftovers.NONE),
                 List.of());
     }
 

@@ -204,7 +204,8 @@ final class FaultyCluster implements AutoCloseable {
                         faultyMember.unit(),
                         this::discoverMember,
                         Optional::empty,
-                        new DiskReader(new CachedWalReader(LockTable.system(), System::nanoTime), System::nanoTime))
+                        new DiskReader(new CachedWalReader(LockTable.system(), System::nanoTime), System::nanoTime),
+                        (recheck, settings) -> Present.UNCHECKED)
                 .examine(
                         observation,
                         new Context(

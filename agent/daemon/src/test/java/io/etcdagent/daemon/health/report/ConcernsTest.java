@@ -126,7 +126,7 @@ class ConcernsTest {
     }
 
     @Test
-    void report_tooFewVotersRun_onlyStatedCausePrecedesThat() {
+    void report_tooFewVotersRun_onlyOwnCausePrecedesThat() {
         ClusterFixture down = ClusterFixture.withFailedLocalMember(3)
                 .unreachable(2)
                 .unreachable(3)
@@ -138,7 +138,7 @@ class ConcernsTest {
                 .finding(Finding.of(Symptom.SLOW_DISK, id(1), new Detail.Millis(300)));
 
         assertProblems(problems(down, diagnosed(DiagnosisId.PORT_IN_USE, false)), "Diagnosed", "no quorum");
-        assertProblems(problems(down, diagnosed(DiagnosisId.WIPED, false)), "no quorum", "Diagnosed");
+        assertProblems(problems(down, diagnosed(DiagnosisId.WIPED, false)), "Diagnosed", "no quorum");
         assertProblems(problems(slow, TestReports.NONE), "no quorum", "is slow");
     }
 

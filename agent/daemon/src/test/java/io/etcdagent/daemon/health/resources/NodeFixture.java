@@ -165,6 +165,15 @@ final class NodeFixture {
 
     private NodeMeasurements measurements() {
         return new NodeMeasurements(
-                List.of(), failure, quota, autoCompaction, history, disks, certificates, Optional.of(process), 0);
+                List.of(),
+                failure,
+                quota,
+                autoCompaction,
+                history,
+                disks,
+                Leftovers.NONE,
+                certificates,
+                Optional.of(process),
+                0);
     }
 }

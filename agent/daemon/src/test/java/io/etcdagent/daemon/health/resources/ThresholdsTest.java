@@ -114,7 +114,11 @@ class ThresholdsTest {
                 expiryCase(
                         node().caBundle("ca.pem", ofDays(-3), ofHours(23)),
                         CRITICAL,
-                        "/pki/ca.pem (CN=0) expired at 2026-11-20T06:00:00Z. /pki/ca.pem (CN=1) expires"),
+                        "/pki/ca.pem (CN=0) expired at 2026-11-20T06:00:00Z. The CA in /pki/ca.pem (CN=1) expires"),
+                // A new CA takes weeks, unlike a new certificate.
+                expiryCase(node().caBundle("ca.pem", ofDays(60)), WARNING, "every member needs a restart"),
+                expiryCase(node().caBundle("ca.pem", ofDays(91)), OK, "Next certificate to expire"),
+                expiryCase(node().certificate("peer.pem", ofDays(60)), OK, "Next certificate to expire"),
                 expiryCase(
                         node().certificate("peer.pem", ofDays(90), ofDays(-1)),
                         WARNING,

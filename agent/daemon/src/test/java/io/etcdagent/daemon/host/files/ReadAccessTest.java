@@ -16,17 +16,18 @@ class ReadAccessTest {
     @Test
     void describeDenial_includesUserOwnerModeAndRemedy() {
         assertEquals(
-                "permission denied for user etcd (owner root:root, mode rw-r--r--). To grant access, install the acl package and run: setfacl -m u:etcd:r /etc/passwd",
+                "permission denied for user etcd (owner root:root, mode rw-r--r--). To grant access, install the acl package and run 'setfacl -m u:etcd:r /etc/passwd'",
                 ReadAccess.explainDenial(Path.of("/etc/passwd"), "etcd", false).describe());
     }
 
     @Test
     void explainDenial_withOwnGroup_changesGroupOnlyInEtc() {
         assertEquals(
-                "To grant access: chgrp etcd /etc/passwd && chmod g+r /etc/passwd",
+                "To grant access, run 'chgrp etcd /etc/passwd && chmod g+r /etc/passwd'",
                 ReadAccess.explainDenial(Path.of("/etc/passwd"), "etcd", true).remedy());
-        assertTrue(
-                ReadAccess.explainDenial(Path.of("/usr"), "etcd", true).remedy().endsWith("setfacl -m u:etcd:rx /usr"));
+        assertTrue(ReadAccess.explainDenial(Path.of("/usr"), "etcd", true)
+                .remedy()
+                .endsWith("setfacl -m u:etcd:rx /usr'"));
     }
 
     @Test
@@ -43,6 +44,6 @@ class ReadAccessTest {
 
         String message = ReadAccess.explainDenial(link, "etcd", true).describe();
 
-        assertTrue(message.endsWith("access: namei -l " + link), message);
+        assertTrue(message.endsWith("access, with 'namei -l " + link + "'"), message);
     }
 }

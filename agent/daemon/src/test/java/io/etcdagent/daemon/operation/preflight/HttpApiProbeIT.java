@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
+import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.operation.preflight.HttpApiProbe.GatewayFault;
 import io.etcdagent.daemon.testing.ClusterFixture;
@@ -207,7 +208,14 @@ class HttpApiProbeIT {
                 .version(1, "3." + EtcdBinaries.minorVersion() + ".0")
                 .cluster();
         LocalIdentity identity = new LocalIdentity(() -> Optional.of(member), () -> view, "host");
-        SetupChecks checks = new SetupChecks(new FakeUnit(), identity, http, new SystemTime());
+        SetupChecks checks = new SetupChecks(
+                new FakeUnit(),
+                () -> {
+                    throw new UnitException("no unit");
+                },
+                identity,
+                http,
+                new SystemTime());
         checks.onHealthCheck(view, Optional.empty());
         checks.update();
         // The second update reuses what the first has read.

@@ -22,19 +22,19 @@ import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 
-/** Tests the unauthenticated loopback port for metrics. */
-class LoopbackListenerTest {
+/** Tests the unauthenticated port for metrics. */
+class MetricsListenerTest {
 
     private static final int TIMEOUT_MILLIS = 60_000;
 
     private final EventLoopGroup eventLoops = new MultiThreadIoEventLoopGroup(1, EpollIoHandler.newFactory());
     private final ThreadPoolExecutor workers = HttpServer.newWorkerPool(2, 64, "worker");
-    private final LoopbackListener server = open(0).orElseThrow();
+    private final MetricsListener server = open(0).orElseThrow();
 
-    private Optional<LoopbackListener> open(int port) {
-        return LoopbackListener.open(
+    private Optional<MetricsListener> open(int port) {
+        return MetricsListener.open(
                 new InetSocketAddress(InetAddress.getLoopbackAddress(), port),
-                AgentRoutes.metrics(() -> Samples.METRICS),
+                List.of(AgentRoutes.metrics(() -> Samples.METRICS)),
                 eventLoops,
                 workers);
     }
@@ -97,19 +97,43 @@ class LoopbackListenerTest {
         }
     }
 
+    /** A scraper on another host sends this host's name, whatever that is. */
+    @Test
+    void metrics_listeningOnAllAddresses_acceptsAnyHostHeader() throws IOException {
+        try (MetricsListener open = MetricsListener.open(
+                        new InetSocketAddress(0),
+                        List.of(AgentRoutes.metrics(() -> Samples.METRICS)),
+                        eventLoops,
+                        workers)
+                .orElseThrow()) {
+            assertEquals(
+                    200, send(open, "GET", Routes.METRICS, "etcd1.example:2391").status());
+            assertEquals(
+                    404, send(open, "GET", Routes.HEALTH, "etcd1.example:2391").status());
+        }
+    }
+
     private Curl.Result send(String method, String path, String host, String... headers) throws IOException {
+        return send(server, method, path, host, headers);
+    }
+
+    private static Curl.Result send(
+            MetricsListener listener, String method, String path, String host, String... headers) throws IOException {
         List<String> lines = new ArrayList<>(List.of(method + " " + path + " HTTP/1.1", "Host: " + host));
         lines.addAll(List.of(headers));
         lines.addAll(List.of("Connection: close", "", ""));
-        try (Socket socket = connect()) {
+        try (Socket socket = connect(listener)) {
             socket.getOutputStream().write(String.join("\r\n", lines).getBytes(StandardCharsets.US_ASCII));
             return Curl.Result.parse(new String(socket.getInputStream().readAllBytes(), StandardCharsets.UTF_8));
         }
     }
 
-    private Socket connect() throws IOException {
+    private static Socket connect(MetricsListener listener) throws IOException {
         Socket socket = new Socket();
-        socket.connect(server.address(), TIMEOUT_MILLIS);
+        socket.connect(
+                new InetSocketAddress(
+                        InetAddress.getLoopbackAddress(), listener.address().getPort()),
+                TIMEOUT_MILLIS);
         socket.setSoTimeout(TIMEOUT_MILLIS);
         return socket;
     }

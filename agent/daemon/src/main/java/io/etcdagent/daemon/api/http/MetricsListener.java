@@ -1,10 +1,12 @@
 package io.etcdagent.daemon.api.http;
 
+import io.etcdagent.protocol.Routes;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFuture;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.EventLoopGroup;
+import io.netty.channel.epoll.EpollChannelOption;
 import io.netty.channel.epoll.EpollServerSocketChannel;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
@@ -19,20 +21,20 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Serves the metrics over plain HTTP on a loopback port for a local scraper. Any local user can read them, and no other
- * route is exposed. The Host header is checked to prevent DNS rebinding.
+ * Serves the metrics and the probes over plain HTTP, to anyone who reaches the port. On a loopback address, the Host header
+ * is checked, so that a web page cannot read them through DNS rebinding.
  */
-public final class LoopbackListener implements AutoCloseable {
+public final class MetricsListener implements AutoCloseable {
 
-    private static final Logger log = LoggerFactory.getLogger(LoopbackListener.class);
+    private static final Logger log = LoggerFactory.getLogger(MetricsListener.class);
 
     /** The connection limit: enough for several scrapers, but too few to exhaust the shared workers. */
-    private static final int MAX_CONNECTIONS = 8;
+    private static final int MAX_CONNECTIONS = 16;
 
     private final Channel listener;
     private final HttpServer server;
 
-    private LoopbackListener(Channel listener, HttpServer server) {
+    private MetricsListener(Channel listener, HttpServer server) {
         this.listener = listener;
         this.server = server;
     }
@@ -40,17 +42,23 @@ public final class LoopbackListener implements AutoCloseable {
     /**
      * Opens the port and starts serving. Must not be called on an event loop.
      *
-     * @param address a loopback address
-     * @param metricsRoute the only route
+     * @param routes all that it serves
      * @param eventLoops an epoll event loop group, owned by the caller
      * @param workers the executor for requests, owned by the caller
      * @return the listener, or empty if the port cannot be opened. The failure is only logged, because the agent works
      *     without this listener
      */
-    public static Optional<LoopbackListener> open(
-            InetSocketAddress address, Router.Route metricsRoute, EventLoopGroup eventLoops, Executor workers) {
-        // The only route is open to every caller, so no hint about roles is needed.
-        Router router = new Router(List.of(requireLocalHostHeader(metricsRoute)), "", new AuditLog(System::nanoTime));
+    public static Optional<MetricsListener> open(
+            InetSocketAddress address, List<Router.Route> routes, EventLoopGroup eventLoops, Executor workers) {
+        // The routes are open to every caller, so no hint about roles is needed.
+        Router router = new Router(
+                address.getAddress().isLoopbackAddress()
+                        ? routes.stream()
+                                .map(MetricsListener::requireLocalHostHeader)
+                                .toList()
+                        : routes,
+                "",
+                new AuditLog(System::nanoTime));
         HttpServer server = new HttpServer(
                 new HttpServer.Service(router, workers, workers, workers),
                 HttpServer.Limits.local().withMaxConnections(MAX_CONNECTIONS),
@@ -59,6 +67,8 @@ public final class LoopbackListener implements AutoCloseable {
         ChannelFuture bindFuture = new ServerBootstrap()
                 .group(eventLoops)
                 .channelFactory(EpollServerSocketChannel::new)
+                // At boot, the agent may start before the host has its address.
+                .option(EpollChannelOption.IP_FREEBIND, true)
                 .childHandler(new ChannelInitializer<Channel>() {
                     @Override
                     protected void initChannel(Channel channel) {
@@ -76,12 +86,9 @@ public final class LoopbackListener implements AutoCloseable {
                     address.getPort());
             return Optional.empty();
         }
-        LoopbackListener loopbackListener = new LoopbackListener(bindFuture.channel(), server);
-        log.info(
-                "Serving metrics at http://{}{}",
-                NetUtil.toSocketAddressString(loopbackListener.address()),
-                metricsRoute.path());
-        return Optional.of(loopbackListener);
+        MetricsListener opened = new MetricsListener(bindFuture.channel(), server);
+        log.info("Serving metrics at http://{}{}", NetUtil.toSocketAddressString(opened.address()), Routes.METRICS);
+        return Optional.of(opened);
     }
 
     /**
