@@ -7,6 +7,7 @@ import io.etcdagent.daemon.operation.OperationEvents;
 import io.etcdagent.daemon.operation.OperationResult;
 import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.daemon.operation.gates.Gate;
+import io.etcdagent.protocol.Action.Call;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.NextStep;
@@ -26,11 +27,12 @@ record ResultReview(Advisor advisor, ResultCheck resultCheck, OperationSlot slot
     private static final Logger log = LoggerFactory.getLogger(ResultReview.class);
 
     List<GateView> withPlan(List<GateView> gates, Optional<String> endedOperation) {
-        return withPlan(gates, slot.pendingWork().intent(), endedOperation);
+        return Gate.failed(gates).isEmpty()
+                ? gates
+                : withSteps(gates, advisor.nextSteps(slot.pendingWork().intent(), endedOperation));
     }
 
-    private List<GateView> withPlan(List<GateView> gates, Intent intent, Optional<String> endedOperation) {
-        List<NextStep> steps = Gate.failed(gates).isEmpty() ? List.of() : advisor.nextSteps(intent, endedOperation);
+    private static List<GateView> withSteps(List<GateView> gates, List<NextStep> steps) {
         return gates.stream()
                 .map(gate -> gate.passed() || !gate.next().isEmpty() || gate.retryWith() != null
                         ? gate
@@ -45,7 +47,12 @@ record ResultReview(Advisor advisor, ResultCheck resultCheck, OperationSlot slot
         Intent intent = pending == Intent.AWAIT_OWNER && operation.requestId() != null ? Intent.KEEP_STOPPED : pending;
         if (!Gate.failed(result.gates()).isEmpty()) {
             List<String> overridable = GateId.overridableNames(operation.kind());
-            return result.withGates(withPlan(result.gates(), intent, endedOperation).stream()
+            // Whoever restores a backup wants the lost writes back, and would give them up by following that step.
+            List<NextStep> steps = advisor.nextSteps(intent, endedOperation).stream()
+                    .filter(step ->
+                            operation.kind() != OperationKind.RESTORE || !step.is(Call.of(Call.Kind.ACCEPT_ROLLBACK)))
+                    .toList();
+            return result.withGates(withSteps(result.gates(), steps).stream()
                     .map(gate -> gate.overridableOnlyIfIn(overridable))
                     .toList());
         }
