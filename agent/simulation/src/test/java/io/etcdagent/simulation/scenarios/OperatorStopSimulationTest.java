@@ -42,10 +42,14 @@ class OperatorStopSimulationTest {
             scheduler.sleep(scheduler.randomLogDuration(Duration.ofMinutes(2)), "the operator reads the result");
 
             long deadline = scheduler.deadlineAfter(Duration.ofSeconds(3));
-            assertEquals(
-                    OperationState.SUCCEEDED,
-                    complete(fixture, host, OperationKind.STOP).state());
-            assertTrue(isolated || scheduler.nanos() < deadline, "the stop has waited for further attempts");
+            assertTrue(fixture.submit(host, OperationRequest.of(OperationKind.STOP))
+                    .isPresent());
+            // The fixture's own wait looks too seldom to measure this.
+            while (host.agent().orElseThrow().operations().current().isPresent()) {
+                assertTrue(isolated || scheduler.nanos() < deadline, "the stop has waited for further attempts");
+                scheduler.sleep(Duration.ofMillis(100), "the stop runs");
+            }
+            assertEquals(OperationState.SUCCEEDED, fixture.lastOperation(host).state());
 
             broken.set(false);
             fixture.etcd.healPartitions();

@@ -337,7 +337,7 @@ final class CrashRecovery {
     private Optional<PendingWork> startOrHoldDown(OperationCheckpoint checkpoint, String memberLabel) {
         String holdDownReason = checkpoint.holdDownReason();
         UnitState state = hasStartedEtcd(checkpoint) ? readUnitState().orElse(null) : null;
-        if (state != null && !state.isDown()) {
+        if (state != null && (!state.isDown() || hasJob())) {
             // A start request would cancel an operator's stop job.
             return Optional.empty();
         }
@@ -603,6 +603,16 @@ final class CrashRecovery {
 
     private boolean isKnownToBeUp() {
         return readUnitState().map(state -> !state.isDown()).orElse(false);
+    }
+
+    /** An inactive unit may still have a stop job, which waits for the units that depend on it. */
+    private boolean hasJob() {
+        try {
+            return unit.hasJob();
+        } catch (UnitException e) {
+            log.warn("{}", e.getMessage());
+            return false;
+        }
     }
 
     private boolean hasUnitFailed() {
