@@ -3,6 +3,7 @@ package io.etcdagent.ctl.restore;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.GateView;
 import io.etcdagent.protocol.HealthReport;
+import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.OperationView;
 import io.etcdagent.protocol.OperationView.SourceView;
 import io.etcdagent.protocol.SourceDetails;
@@ -77,5 +78,13 @@ public record Candidate(Host host, HealthReport health, OperationView dryRun, So
                 .anyMatch(member -> member.name().equals(other.name())
                         && member.endpoint() != null
                         && other.data.clientUrls().contains(member.endpoint()));
+    }
+
+    /** Returns whether this host was stopped for a rebuild on the other, which has left the address that is listed here. */
+    boolean awaitsMoved(Candidate other) {
+        return NextStep.sanitizeName(other.name()).equals(details().stoppedFor())
+                && health.members().stream()
+                        .anyMatch(member -> member.name().equals(other.name())
+                                && member.version().isEmpty());
     }
 }

@@ -138,7 +138,9 @@ public final class RebuildPlanner {
      * Returns whether the host's cluster is the one that was rebuilt. If both work, only the named backup decides that.
      */
     private boolean isReplacedBy(Candidate old, Candidate source) {
-        return !old.clusterId().equals(source.clusterId()) && old.lists(source) && (backup || !old.hasQuorum());
+        return !old.clusterId().equals(source.clusterId())
+                && (old.lists(source) || old.awaitsMoved(source))
+                && (backup || !old.hasQuorum());
     }
 
     /** A learner has joined for good unless its join is still under way, which keeps the disruption record. */

@@ -76,6 +76,7 @@ class RebuildPlannerTest {
         private String cluster = "old";
         private List<String> members = List.of("e1", "e2", "e3");
         private boolean serving;
+        private boolean moved;
         private @Nullable Long rebuiltFrom;
         private List<GateView> gates = List.of();
         private SourceCondition condition;
@@ -138,7 +139,8 @@ class RebuildPlannerTest {
                     false,
                     revision == 0 ? null : backupDigest,
                     rebuiltFrom == null ? null : "file");
-            SourceView data = new SourceView(revision, 0, List.of(url(name)), rebuiltFrom, details);
+            SourceView data =
+                    new SourceView(revision, 0, List.of(url(moved ? "new-" + name : name)), rebuiltFrom, details);
             OperationView dryRun = new OperationView(
                     "op",
                     OperationKind.REBUILD,
@@ -265,6 +267,17 @@ class RebuildPlannerTest {
         assertEquals("keep e1, join [e3], name [e3]", plan(FROM_DATA, new Node("e3", 99), e1, e2));
         assertEquals("keep e1, join [e3], name [e3]", plan(FROM_BACKUP, new Node("e3", 0), e1, e2));
         assertEquals("keep e1, join [], name []", plan(FROM_DATA, e1, e2));
+    }
+
+    @Test
+    void plan_rebuildAtNewAddresses_joinsOnlyHostsThatWereStoppedForIt() {
+        Node e1 = new Node("e1", 7).rebuiltFrom(7, "e1");
+        e1.moved = true;
+        Node e2 = new Node("e2", 7);
+        assertRefused("different clusters", FROM_DATA, e1, e2);
+
+        e2.stoppedFor = "e1";
+        assertEquals("keep e1, join [e2], name [e2]", plan(FROM_DATA, e1, e2));
     }
 
     @Test
