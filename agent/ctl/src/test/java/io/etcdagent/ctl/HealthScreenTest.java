@@ -115,8 +115,8 @@ final class HealthScreenTest extends CtlFixture {
     @ParameterizedTest
     @ValueSource(
             strings = {
-                "setfacl -m u:etcd:x /etc/ssl/etcd",
-                "chgrp etcd /etc/ssl/etcd/ssl/member-1-key.pem && chmod g+r /etc/ssl/etcd/ssl/member-1-key.pem",
+                "'setfacl -m u:etcd:x /etc/ssl/etcd'",
+                "'chgrp etcd /etc/ssl/etcd/ssl/member-1-key.pem && chmod g+r /etc/ssl/etcd/ssl/member-1-key.pem'",
                 "/usr/share/doc/etcd-agent/certificates.md"
             })
     void health_textEndsWithCommandOrLink_doesNotBreakIt(String end) throws IOException {
@@ -135,7 +135,9 @@ final class HealthScreenTest extends CtlFixture {
 
         List<NextStep> plan = new ArrayList<>();
         for (int i = 0; i < problems; i++) {
-            reasons.add(Reason.of(DiagnosisId.SLOW_DISK, "<problem> " + filler).withLogLine("<quote> " + filler));
+            // The first cause is never cut, so one of any length cannot fit.
+            String cause = i == 0 ? filler.substring(0, Math.min(filler.length(), 250)) : filler;
+            reasons.add(Reason.of(DiagnosisId.SLOW_DISK, "<problem> " + cause).withLogLine("<quote> " + filler));
         }
         for (int i = 0; i < warnings; i++) {
             reasons.add(warning("<warning> " + i + " " + filler));
@@ -171,6 +173,13 @@ final class HealthScreenTest extends CtlFixture {
         assertEquals(problems, count(detail, "<quote>"), detail);
         assertEquals(warnings, count(detail, "<warning>"), detail);
         assertEquals(steps, count(detail, command), detail);
+    }
+
+    @Test
+    void health_causeLongerThanScreen_isNotCut() throws IOException {
+        startAgent(report(List.of(Reason.of(DiagnosisId.SLOW_DISK, "word ".repeat(400) + "<end>")), List.of()));
+
+        assertEquals(1, count(ctl("health").out(), "<end>"));
     }
 
     static List<Arguments> sizes() {

@@ -145,9 +145,13 @@ final class InspectCommandsTest extends CtlFixture {
                         .withReasons(List.of(Reason.of(DiagnosisId.MEMBER_DOWN, "etcd-2 (2f) is slow")))));
 
         assertEquals(5, assertOutContains("""
-                ID  NAME    VERDICT    ROLE     VERSION  RAFT INDEX  APPLIED  DB SIZE   IN USE    ENDPOINT
-                4f  -       unstarted  learner  -        -           -        -         -         -
-                2f  etcd-2  unhealthy  voter    3.4.23   12345       12001    24.4 MiB  16.0 KiB  https://10.0.0.2:2379
+                ID  NAME    VERDICT    ROLE     VERSION  DB SIZE   IN USE
+                4f  -       unstarted  learner  -        -         -
+                2f  etcd-2  unhealthy  voter    3.4.23   24.4 MiB  16.0 KiB
+
+                NAME    RAFT INDEX  APPLIED  ENDPOINT
+                4f      -           -        -
+                etcd-2  12345       12001    https://10.0.0.2:2379
                 """, ctl("health", "--detail")));
         assertEquals(
                 1,
@@ -217,19 +221,15 @@ final class InspectCommandsTest extends CtlFixture {
     }
 
     @Test
-    void members_agents_showsVersionOrDash() throws IOException {
+    void members_agents_showsVersionOfThoseThatRun() throws IOException {
         AgentView agent = new AgentView(UNHEALTHY_MEMBER.id(), "etcd-2", "host2", "0.1.0", "", Map.of(), null);
         startAgent(
                 json(new MembersView("cdf8", List.of(UNHEALTHY_MEMBER, UNSTARTED_LEARNER), false, 0, List.of(agent))));
 
-        assertEquals(
-                List.of("AGENT", "-", "0.1.0"),
-                ctl("members")
-                        .out()
-                        .lines()
-                        .limit(3)
-                        .map(line -> line.substring(line.lastIndexOf(' ') + 1))
-                        .toList());
+        String out = ctl("members").out();
+
+        assertTrue(out.contains("NAME    AGENT  GUARD  BACKUP INTERVAL\netcd-2  0.1.0  -      -\n"), out);
+        assertEquals(1, out.lines().filter(line -> line.contains("0.1.0")).count(), out);
     }
 
     @Test

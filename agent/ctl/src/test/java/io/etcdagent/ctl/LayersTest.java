@@ -3,8 +3,9 @@ package io.etcdagent.ctl;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import com.tngtech.archunit.core.domain.JavaClass;
 import com.tngtech.archunit.core.domain.JavaClasses;
+import com.tngtech.archunit.core.domain.JavaCodeUnit;
+import com.tngtech.archunit.core.domain.JavaModifier;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import io.etcdagent.protocol.GateView;
@@ -13,6 +14,7 @@ import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Reason;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
@@ -55,25 +57,45 @@ class LayersTest {
         assertEquals(
                 List.of(),
                 CLASSES.stream()
-                        .flatMap(type -> uses(type, Map.of(NextStep.class, Set.of("purpose", "command", "template"))))
+                        .flatMap(type -> type.getCodeUnits().stream())
+                        .flatMap(method ->
+                                uses(method, Map.of(NextStep.class, Set.of("purpose", "command", "template"))))
                         .toList());
     }
 
-    /** By class, because a method could hand the text to another. */
+    /** A private method counts as part of its callers, which may hand it the text. */
     @Test
-    void classesThatGetSentences_searchNoText() {
-        List<JavaClass> readers = CLASSES.stream()
-                .filter(type -> uses(type, SENTENCES).findAny().isPresent())
+    void methodsThatGetSentences_searchNoText() {
+        List<JavaCodeUnit> readers = CLASSES.stream()
+                .flatMap(type -> type.getCodeUnits().stream())
+                .filter(method -> uses(method, SENTENCES).findAny().isPresent())
                 .toList();
 
-        assertTrue(readers.stream().anyMatch(type -> type.getSimpleName().equals("HealthScreen")));
+        assertTrue(readers.stream().anyMatch(method -> method.getName().equals("formatCauses")));
         assertEquals(
                 List.of(),
-                readers.stream().flatMap(type -> uses(type, SEARCHES)).toList());
+                readers.stream()
+                        .flatMap(reader -> withPrivateCallees(reader, new HashSet<>()))
+                        .flatMap(method -> uses(method, SEARCHES))
+                        .distinct()
+                        .toList());
     }
 
-    private static Stream<String> uses(JavaClass type, Map<Class<?>, Set<String>> methods) {
-        return type.getCodeUnitAccessesFromSelf().stream()
+    /** Follows only the methods that take text. */
+    private static Stream<JavaCodeUnit> withPrivateCallees(JavaCodeUnit method, Set<JavaCodeUnit> visited) {
+        if (!visited.add(method)) {
+            return Stream.empty();
+        }
+        Stream<JavaCodeUnit> callees = method.getMethodCallsFromSelf().stream()
+                .flatMap(call -> call.getTarget().resolveMember().stream())
+                .filter(callee -> callee.getModifiers().contains(JavaModifier.PRIVATE)
+                        && callee.getRawParameterTypes().stream().anyMatch(type -> type.isEquivalentTo(String.class)))
+                .flatMap(callee -> withPrivateCallees(callee, visited));
+        return Stream.concat(Stream.of(method), callees);
+    }
+
+    private static Stream<String> uses(JavaCodeUnit method, Map<Class<?>, Set<String>> methods) {
+        return method.getAccessesFromSelf().stream()
                 .filter(access -> methods.entrySet().stream()
                         .anyMatch(owner -> access.getTargetOwner().isEquivalentTo(owner.getKey())
                                 && owner.getValue().contains(access.getName())))

@@ -11,6 +11,7 @@ import java.util.function.UnaryOperator;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /** Replaces the values in a transcript that differ between runs with fixed names or {@code <placeholders>}. */
 final class Normalizer implements UnaryOperator<String> {
@@ -19,7 +20,7 @@ final class Normalizer implements UnaryOperator<String> {
 
     /** Matches a table that contains IDs or timestamps, or the member rows of a rollout. */
     private static final Pattern TABLE = Pattern.compile(
-            "(?m)^(ID|NAME(?=  +(?:VERDICT|GUARD))|MEMBER|FILE|LEASE)  .*\\n(\\S+  .*\\n)*|^(  [.>+x-]  .*\\n)+");
+            "(?m)^(ID|NAME(?=  +(?:VERDICT|RAFT INDEX|AGENT))|MEMBER|FILE|LEASE)  .*\\n(\\S+  .*\\n)*|^(  [.>+x-]  .*\\n)+");
 
     private static final Pattern COLUMN_GAP = Pattern.compile(" {2,}");
     private static final Set<String> COUNTER_COLUMNS = Set.of("RAFT INDEX", "APPLIED", "REVISION");
@@ -134,8 +135,7 @@ final class Normalizer implements UnaryOperator<String> {
                 .collect(Collectors.toCollection(ArrayList::new));
         String[] headings = rows.get(0);
         int name = List.of(headings).indexOf("NAME");
-        if (name >= 0
-                && (List.of(headings).contains("VERDICT") || List.of(headings).contains("GUARD"))) {
+        if (name >= 0 && Stream.of("VERDICT", "RAFT INDEX", "GUARD").anyMatch(List.of(headings)::contains)) {
             rows.subList(1, rows.size()).sort(Comparator.comparing(row -> row[name]));
         }
         Table table = new Table();

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import io.etcdagent.protocol.text.Paragraph;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -19,7 +20,7 @@ final class TranscriptWrappingTest {
 
     private static final int COLUMNS = 80;
     /** Comments, command lines, exit statuses, and lines of JSON, which are data. */
-    private static final Pattern NOT_PROSE = Pattern.compile("\\{.*|# .*|\\S*\\$ .*|exit \\d+.*");
+    private static final Pattern NOT_PROSE = Pattern.compile("\\{.*| +\"\\w+\": .*|# .*|\\S*\\$ .*|exit \\d+.*");
 
     private static final Pattern COMMAND =
             Pattern.compile("(?<=: )(etcd-agentctl|etcdctl|systemctl|journalctl) .*[^.]$|(?<= )'etcd[^']*'");
@@ -34,15 +35,21 @@ final class TranscriptWrappingTest {
     @ParameterizedTest
     @MethodSource("transcripts")
     void print_eightyColumns_breaksOnlyBetweenWords(Path transcript) throws IOException {
-        for (String line : Files.readAllLines(transcript)) {
-            if (!NOT_PROSE.matcher(line).matches()) {
-                checkLine(line.replaceFirst("^! ", ""));
+        boolean isStep = false;
+        for (String text : Files.readAllLines(transcript)) {
+            String line = text.replaceFirst("^! ", "");
+            isStep = line.strip().startsWith("Next:") || (isStep && line.startsWith(" "));
+            if (!NOT_PROSE.matcher(text).matches()) {
+                checkLine(line, isStep);
             }
         }
     }
 
-    private static void checkLine(String line) {
-        String screen = Screens.print(List.of(line), COLUMNS);
+    /** A step has its command as a field, which the layout keeps together. A transcript has lost that mark. */
+    private static void checkLine(String line, boolean isStep) {
+        String marked = COMMAND.matcher(line)
+                .replaceFirst(found -> Matcher.quoteReplacement(Paragraph.keepTogether(found.group())));
+        String screen = Screens.print(List.of(isStep ? marked : line), COLUMNS);
         List<String> rows = screen.lines().toList();
 
         assertEquals(words(line), words(screen), "a word is broken");

@@ -4,6 +4,7 @@ import io.etcdagent.ctl.terminal.Terminal;
 import io.etcdagent.protocol.InspectLine;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.Problem;
+import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.json.Messages;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -24,6 +25,7 @@ public final class JsonOutput {
     private @Nullable Record result;
     private @Nullable Notice notice;
     private @Nullable Problem problem;
+    private @Nullable Verdict verdict;
     private boolean streaming;
 
     JsonOutput(Terminal terminal) {
@@ -48,7 +50,7 @@ public final class JsonOutput {
     }
 
     void setResult(AgentHost host, Record hostResult) {
-        hosts.put(host, new Outcome(host.name(), null, null, hostResult, null));
+        hosts.put(host, new Outcome(host.name(), null, null, null, hostResult, null));
     }
 
     public void setFailure(Failure failure) {
@@ -57,7 +59,12 @@ public final class JsonOutput {
 
     /** Notes the failure of one host of a list. */
     public void setFailure(AgentHost host, Failure failure) {
-        hosts.put(host, new Outcome(host.name(), failure.toProblem(), null, null, null));
+        hosts.put(host, new Outcome(host.name(), null, failure.toProblem(), null, null, null));
+    }
+
+    /** Notes the health that several hosts report together. */
+    public void setVerdict(Verdict overall) {
+        verdict = overall;
     }
 
     /** Notes how a procedure on several hosts has ended. */
@@ -70,7 +77,13 @@ public final class JsonOutput {
         if (!streaming) {
             Record document = result != null && problem == null
                     ? result
-                    : new Outcome(null, problem, notice, result, hosts.isEmpty() ? null : List.copyOf(hosts.values()));
+                    : new Outcome(
+                            null,
+                            verdict,
+                            problem,
+                            notice,
+                            result,
+                            hosts.isEmpty() ? null : List.copyOf(hosts.values()));
             terminal.printData(Messages.toPrettyJson(document).lines().toList());
         } else if (problem != null) {
             printLineNow(InspectLine.of(problem));

@@ -12,6 +12,7 @@ import io.etcdagent.ctl.core.Ways;
 import io.etcdagent.ctl.multihost.HealthSummary;
 import io.etcdagent.ctl.multihost.Survey;
 import io.etcdagent.ctl.terminal.Table;
+import io.etcdagent.protocol.Action.Show;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.Durations;
 import io.etcdagent.protocol.FileSize;
@@ -20,17 +21,20 @@ import io.etcdagent.protocol.HealthReport.MemberHealth;
 import io.etcdagent.protocol.HealthReport.MemberVerdict;
 import io.etcdagent.protocol.MembersView;
 import io.etcdagent.protocol.NextStep;
+import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.Verdict;
 import io.etcdagent.protocol.client.AgentException;
 import io.etcdagent.protocol.client.AgentUnreachableException;
 import io.etcdagent.protocol.text.Color;
 import io.etcdagent.protocol.text.Paragraph;
+import java.net.URI;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Set;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import picocli.CommandLine.Command;
@@ -88,14 +92,35 @@ public final class HealthCommands {
             }
             RemoteSteps steps = ctl.steps(hosts.get(0));
             HealthScreen screen = new HealthScreen(report, steps.command(hosts, "history"), ctl.columns());
-            List<String> footer = otherWays == null
-                    ? List.of()
-                    : List.of("Other ways: " + Paragraph.keepTogether(steps.command(hosts, otherWays)));
+            List<String> footer = new ArrayList<>(hosts.size() == 1 ? suggestAskingAll(report) : List.of());
+            if (otherWays != null) {
+                footer.add("Other ways: " + Paragraph.keepTogether(steps.command(hosts, otherWays)));
+            }
             ctl.terminal()
                     .print(
                             detail
                                     ? screen.formatDetail()
                                     : screen.formatSummary(steps.command(hosts, DETAIL), footer, hosts.size() > 1));
+        }
+
+        /** Without a quorum, each host knows only its own cause. A list saves going from one to the next. */
+        private static List<String> suggestAskingAll(HealthReport report) {
+            if (report.cluster().hasQuorum()
+                    || report.next().stream()
+                            .noneMatch(step ->
+                                    step.is(Show.CAUSE) && step.where().hosts().size() > 1)) {
+                return List.of();
+            }
+            Place all = Place.hostList(sortByName(report.members()).stream()
+                    .map(member -> member.endpoint() == null
+                            ? member.name()
+                            : URI.create(member.endpoint()).getHost())
+                    .filter(host -> host != null && !host.isEmpty())
+                    .toList());
+            return all.hosts().size() < 2
+                            || Set.copyOf(all.hosts()).size() < all.hosts().size()
+                    ? List.of()
+                    : List.of("All hosts at once:", "    " + Paragraph.keepTogether(Show.CAUSE.line(all)));
         }
 
         /** Prints the health as all listed agents see it. A silent agent or a second cluster degrades the result. */
@@ -108,6 +133,7 @@ public final class HealthCommands {
                 problems.add(survey.describeClusters());
             }
             HealthReport summary = HealthSummary.merge(reports, problems, ctl);
+            ctl.json().setVerdict(overallVerdict(summary));
             if (ctl.isJson() || (detail && ctl.format != EtcdAgentCtl.OutputFormat.CLASSIC)) {
                 reports.forEach((host, report) -> printOneOfMany(ctl, host, report));
                 problems.forEach(ctl.terminal()::printError);
@@ -137,7 +163,7 @@ public final class HealthCommands {
             name = "members",
             description = {
                 "List the members, their health and their agents",
-                "AGENT is the version of the member's agent, or - if it is not running. The column needs a quorum.",
+                "AGENT is the version of the member's agent, which is left out if it is not running. That table needs a quorum.",
                 "A member is reported as rolled-back if its data has reverted to an earlier state, for example after a disk"
                         + " image was restored. It may have lost acknowledged writes. Until it is replaced, no other"
                         + " member can be restarted. To replace it, run 'health' and then 'recover'"
@@ -156,9 +182,10 @@ public final class HealthCommands {
             List<AgentView> agents = Objects.requireNonNullElse(view.agents(), List.<AgentView>of()).stream()
                     .sorted(Comparator.comparing(AgentView::memberName))
                     .toList();
-            Table table = new Table("NAME", "GUARD", "BACKUP INTERVAL");
+            Table table = new Table("NAME", "AGENT", "GUARD", "BACKUP INTERVAL");
             agents.forEach(agent -> table.addRow(
                     agent.memberName(),
+                    agent.agentVersion(),
                     agent.setting(AgentView.GUARD).orElse("-"),
                     agent.setting(AgentView.BACKUP_INTERVAL).orElse("-")));
             return agents.isEmpty()
@@ -167,7 +194,7 @@ public final class HealthCommands {
         }
 
         private static List<String> format(MembersView view) {
-            List<String> lines = new ArrayList<>(formatMembers(view.members(), view.agents()));
+            List<String> lines = new ArrayList<>(formatMembers(view.members()));
             lines.addAll(formatAgentSettings(view));
             for (MemberHealth member : view.members()) {
                 String error = member.error();
@@ -210,47 +237,31 @@ public final class HealthCommands {
         return bytes == 0 ? "-" : FileSize.format(bytes);
     }
 
-    /** Formats the table of the members, with a column for their agents unless {@code agents} is null. */
-    static List<String> formatMembers(List<MemberHealth> members, @Nullable List<AgentView> agents) {
+    /** Formats the members in two tables, so that each fits 80 columns. */
+    static List<String> formatMembers(List<MemberHealth> members) {
         if (members.isEmpty()) {
             return List.of("No member list is available.");
         }
-        Table table = new Table(
-                "ID",
-                "NAME",
-                "VERDICT",
-                "ROLE",
-                "VERSION",
-                "RAFT INDEX",
-                "APPLIED",
-                "DB SIZE",
-                "IN USE",
-                "ENDPOINT",
-                agents == null ? "" : "AGENT");
+        Table states = new Table("ID", "NAME", "VERDICT", "ROLE", "VERSION", "DB SIZE", "IN USE");
+        Table positions = new Table("NAME", "RAFT INDEX", "APPLIED", "ENDPOINT");
         for (MemberHealth member : sortByName(members)) {
-            String endpoint = member.endpoint();
-            table.addRow(
+            states.addRow(
                     member.id(),
                     orDash(member.name()),
                     formatVerdict(member),
                     formatRole(member),
                     orDash(member.version()),
+                    formatSize(member.dbSize()),
+                    formatSize(member.dbSizeInUse()));
+            positions.addRow(
+                    member.name().isEmpty() ? member.id() : member.name(),
                     member.raftIndex() == 0 ? "-" : Long.toUnsignedString(member.raftIndex()),
                     member.raftAppliedIndex() == 0 ? "-" : Long.toUnsignedString(member.raftAppliedIndex()),
-                    formatSize(member.dbSize()),
-                    formatSize(member.dbSizeInUse()),
-                    endpoint == null ? "-" : endpoint,
-                    agents == null ? "" : findAgentVersion(member, agents));
+                    Objects.requireNonNullElse(member.endpoint(), "-"));
         }
-        return table.lines();
-    }
-
-    private static String findAgentVersion(MemberHealth member, List<AgentView> agents) {
-        return agents.stream()
-                .filter(agent -> agent.memberId().equals(member.id()))
-                .map(AgentView::agentVersion)
-                .findFirst()
-                .orElse("-");
+        return Stream.of(states.lines(), List.of(""), positions.lines())
+                .flatMap(List::stream)
+                .toList();
     }
 
     static String orDash(String text) {

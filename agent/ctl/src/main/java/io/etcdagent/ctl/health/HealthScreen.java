@@ -37,6 +37,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
 import java.util.stream.Collectors;
+import java.util.stream.IntStream;
 import java.util.stream.Stream;
 
 /**
@@ -57,6 +58,13 @@ final class HealthScreen {
     /** How many warnings are shown beside a problem. */
     private static final int WARNINGS_BESIDE_PROBLEM = 2;
 
+    /**
+     * A paragraph above the table.
+     *
+     * @param isEvidence whether it is a quotation or a list of changes, which is cut before any cause is
+     */
+    private record Cause(List<String> lines, boolean isEvidence) {}
+
     private final HealthReport report;
     private final int columns;
     private final List<String> lastIncident;
@@ -71,7 +79,7 @@ final class HealthScreen {
     }
 
     /**
-     * Returns the summary. Its rows go to, in this order: the beginning of the cause and its evidence, the plan, the
+     * Returns the summary. Its rows go to, in this order: the whole cause, the beginning of its evidence, the plan, the
      * table, the rest of that evidence, further problems, and the warnings.
      *
      * @param detailCommand the command line that shows the rest
@@ -82,13 +90,22 @@ final class HealthScreen {
         int reserved =
                 Paragraph.countRows(formatWarningsHeading(99), columns) + Paragraph.countRows(otherWays, columns);
         RowBudget budget = new RowBudget(merged && !problems.isEmpty() ? Integer.MAX_VALUE : ROWS - reserved, columns);
+        List<Cause> paragraphs = formatCauses(problems);
         List<Section> causes =
-                formatCauses(problems).stream().map(budget::section).toList();
+                paragraphs.stream().map(cause -> budget.section(cause.lines())).toList();
         List<Section> leading = causes.stream().limit(LEADING_PARAGRAPHS).toList();
-        leading.forEach(section -> section.showMore(MIN_PARAGRAPH_ROWS));
+        List<Section> statements = IntStream.range(0, leading.size())
+                .filter(index -> !paragraphs.get(index).isEvidence())
+                .mapToObj(leading::get)
+                .toList();
+
+        causes.get(0).showRegardless();
+        leading.stream().skip(1).limit(1).forEach(section -> section.showMore(MIN_PARAGRAPH_ROWS));
         Section plan = showPlan(budget, nextSteps(), detailCommand);
+        leading.stream().filter(Section::isHidden).forEach(section -> section.showMore(MIN_PARAGRAPH_ROWS));
         Section table = budget.section(formatShortTable());
         table.showWhole();
+        statements.forEach(section -> section.showMore(Integer.MAX_VALUE));
         leading.forEach(section -> section.showMore(Integer.MAX_VALUE));
         for (Section cause : causes) {
             if (!cause.showWhole()) {
@@ -150,7 +167,11 @@ final class HealthScreen {
                 break;
             }
         }
-        lines.addAll(0, groups.isEmpty() ? List.of() : formatWarningsHeading(groups.size() - shown));
+        if (shown > 0) {
+            lines.addAll(0, formatWarningsHeading(groups.size() - shown));
+        } else if (!groups.isEmpty()) {
+            lines.add("No room for warnings (" + groups.size() + " more with --detail).");
+        }
         return lines;
     }
 
@@ -196,14 +217,14 @@ final class HealthScreen {
         List<String> lines = new ArrayList<>();
         formatCauses(Stream.concat(problems.stream(), reasons(Impact.CONSEQUENCE))
                         .toList())
-                .forEach(lines::addAll);
+                .forEach(cause -> lines.addAll(cause.lines()));
         if (isAboutNode()) {
             lines.add("Cluster is " + format(report.cluster().verdict()));
         }
         lines.addAll(formatActivity());
         if (!report.members().isEmpty()) {
             lines.add("");
-            lines.addAll(HealthCommands.formatMembers(report.members(), null));
+            lines.addAll(HealthCommands.formatMembers(report.members()));
         }
         lines.addAll(formatTolerance());
         lines.addAll(lastIncident);
@@ -250,22 +271,24 @@ final class HealthScreen {
     }
 
     /** Returns a paragraph for each cause and each quotation. The first one begins with the verdict. */
-    private List<List<String>> formatCauses(List<Reason> causes) {
+    private List<Cause> formatCauses(List<Reason> causes) {
         NodeHealth node = report.node();
         String verdict = isAboutNode()
                 ? "Host " + node.host() + " is " + format(node.verdict())
                 : "Cluster is " + format(report.cluster().verdict());
-        List<List<String>> paragraphs = new ArrayList<>();
+        List<Cause> paragraphs = new ArrayList<>();
         for (Reason cause : causes) {
-            paragraphs.add(List.of((paragraphs.isEmpty() ? verdict + ": " : "  ") + cause.message()));
+            paragraphs.add(new Cause(
+                    List.of((paragraphs.isEmpty() ? verdict + ": " : "  ") + cause.message()),
+                    cause.is(DiagnosisId.CHANGED)));
             if (cause.logLine() != null) {
-                paragraphs.add(formatLogLine(cause));
+                paragraphs.add(new Cause(formatLogLine(cause), /* isEvidence= */ true));
             }
             if (cause.is(DiagnosisId.UNIQUE_WRITES)) {
-                paragraphs.add(NoticeLayout.formatSteps(cause.next()));
+                paragraphs.add(new Cause(NoticeLayout.formatSteps(cause.next()), /* isEvidence= */ false));
             }
         }
-        return causes.isEmpty() ? List.of(List.of(verdict)) : paragraphs;
+        return causes.isEmpty() ? List.of(new Cause(List.of(verdict), /* isEvidence= */ false)) : paragraphs;
     }
 
     private List<String> formatLogLine(Reason reason) {

@@ -41,6 +41,12 @@ final class RowBudget {
             return isComplete();
         }
 
+        /** Shows all lines, even if the screen then overflows. */
+        void showRegardless() {
+            freeRows = Math.max(0, freeRows - Paragraph.countRows(lines.subList(shown, lines.size()), columns));
+            shown = lines.size();
+        }
+
         /** Shows as many further lines as fit, in at most that many rows. */
         void showMore(int maxRows) {
             int available = Math.min(maxRows, freeRows);

@@ -19,6 +19,7 @@ import io.etcdagent.protocol.Reason.Impact;
 import io.etcdagent.protocol.Verdict;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.EnumMap;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -174,12 +175,16 @@ public final class HealthSummary {
      * It leaves out a question that a host has just answered, and what another agent has already said.
      */
     private List<NextStep> joinPlans(EtcdAgentCtl ctl) {
-        List<NextStep> steps = new ArrayList<>();
+        Map<Order, List<NextStep>> steps = new EnumMap<>(Order.class);
         Set<Task> shown = new HashSet<>();
         Set<String> sharedWork = new HashSet<>();
         for (AgentHost host : hostsWithPlan(ctl)) {
             RemoteSteps remote = ctl.steps(host);
+            Order order = Order.FIRST;
             for (NextStep step : plan(host)) {
+                if (step.condition() != Condition.PREVIOUS_STEP) {
+                    order = step.condition() == Condition.QUORUM_LOST ? Order.LAST_RESORT : Order.FIRST;
+                }
                 Task task = new Task(remote.findHosts(step.where()), RemoteSteps.actions(step));
                 boolean known = !task.hosts().isEmpty() && !task.actions().isEmpty();
                 boolean answered = step.is(Show.CAUSE) && reports.keySet().containsAll(task.hosts());
@@ -198,12 +203,22 @@ public final class HealthSummary {
                 boolean redundant =
                         secondHand || superseded || (known && (answered || repeated || isPlannedThere(step, task)));
                 if (!redundant && (step.id() == null || sharedWork.add(step.id()))) {
-                    steps.addAll(remote.apply(List.of(step.fromHost(host.name()))));
+                    steps.computeIfAbsent(order, key -> new ArrayList<>())
+                            .addAll(remote.apply(List.of(step.fromHost(host.name()))));
+                } else if (order == Order.FIRST && step.condition() != Condition.PREVIOUS_STEP) {
+                    order = Order.AFTER_OTHER_HOSTS;
                 }
             }
         }
-        steps.sort(Comparator.comparing(step -> step.condition() == Condition.QUORUM_LOST));
-        return steps;
+        return steps.values().stream().flatMap(List::stream).toList();
+    }
+
+    /** Where a step stands in the joined plan. One that continues another keeps that one's place. */
+    private enum Order {
+        FIRST,
+        /** It continues a step that was left out in favor of another host's own plan. */
+        AFTER_OTHER_HOSTS,
+        LAST_RESORT
     }
 
     /** Returns whether the step is an alternative for other hosts, each of which has it in its own first step. */

@@ -95,6 +95,17 @@ class HealthSummaryTest {
     }
 
     @Test
+    void merge_sequelOfAnsweredQuestion_followsThatHostsPlan() throws CommandException {
+        Step start = Steps.START.withPurpose("To start it");
+        List<Step> own = List.of(start);
+        List<Step> waiting = List.of(
+                Step.at(Place.named("e1"), "To find the cause", Show.CAUSE),
+                Step.here("Then check", Show.PROGRESS).asSequel());
+
+        assertEquals(List.of("To start it", "Then check"), withoutCommands(join(List.of(own, waiting))));
+    }
+
+    @Test
     void merge_bothEndsOfLostLink_advisesRepairAndTransferOnce() throws CommandException {
         Step repair = Step.manual("Repair the network between e1 and e2").sharedAs("repair-link", List.of("e1", "e2"));
 
