@@ -27,7 +27,7 @@ ci_alone := hosts-jvm remote-jvm
 long_cpu := packages image image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance patch-day disturbances disturbances-1 disturbances-3.6 history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
-    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence facts inspect comparison causes quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 drain-3.5.37 drain-3.6 drain-3.7 restarts-3.4 restarts-3.5.37 restarts-3.6 restarts-3.7 layouts security \
+    procedures advice kubeadm incidents-3.4 incidents-3.6 evidence facts inspect comparison causes field sole quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 drain-3.5.37 drain-3.6 drain-3.7 restarts-3.4 restarts-3.5.37 restarts-3.6 restarts-3.7 layouts security \
     smoke smoke-13 five-hosts patroni patroni-running patroni-paused patroni-lost patroni-reboots apiserver backups systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7 \
     units units-252-3.4 units-252-3.6 units-257-3.4 units-257-3.6 settings-3.4 settings-3.6 certificates-native certificates-jvm
 # These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
@@ -239,6 +239,10 @@ evidence: $(native) etcd-3.4 etcd-3.5 etcd-3.6 promtool
 	$(job) hosts 40 host_tests 450 --etcd 3.5 --suite evidence
 causes: $(native) image-tools etcd-3.6
 	$(job) hosts 25 host_tests 450 --etcd 3.6 --suite causes
+field: $(native) image-tools promtool
+	$(job) hosts 25 host_tests 450 --etcd 3.5 --suite field
+sole: $(native)
+	$(job) hosts 12 host_tests 300 --etcd 3.5 --hosts 1 --suite sole
 quiet: $(native) image-tools etcd-3.5.37 etcd-3.6
 	$(job) hosts 40 host_tests 1500 --etcd 3.5.37 --suite quiet
 security: $(native)

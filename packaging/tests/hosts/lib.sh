@@ -53,6 +53,10 @@ lib_directory=$(dirname "${BASH_SOURCE[0]}")
 . "$lib_directory/evidence.sh"
 # shellcheck source=packaging/tests/hosts/causes.sh
 . "$lib_directory/causes.sh"
+# shellcheck source=packaging/tests/hosts/field.sh
+. "$lib_directory/field.sh"
+# shellcheck source=packaging/tests/hosts/sole.sh
+. "$lib_directory/sole.sh"
 # shellcheck source=packaging/tests/hosts/quiet.sh
 . "$lib_directory/quiet.sh"
 # shellcheck source=packaging/tests/hosts/platforms.sh

@@ -21,14 +21,14 @@ The installation scenario always runs first.
 
   --all            also run the long scenarios in long.sh, which takes about 15 minutes
   --suite NAME     run the scenarios in NAME.sh instead: layouts, units, membership, power_cuts, security, guard, upgrade,
-                   procedures, advice, incidents, evidence, causes, quiet, large_database, limits, packages, ansible, remote,
+                   procedures, advice, incidents, evidence, causes, field, sole, quiet, large_database, limits, packages, ansible, remote,
                    restore, backups, maintenance, patch_day, disturbances, facts, inspect, comparison, defragment, drain, history, runbook, release, smoke or platforms;
                    needs the Debian layout
   SCENARIO…        run only these, without "scenario_", in the order of --list
   --etcd VERSION   3.3 to 3.7; the default is 3.4, which is in the base image, or 3.6 for kubeadm
   --layout NAME    set up etcd like Debian's package (debian, the default), like Kubespray (kubespray), or as a
                    static pod under a kubelet (kubeadm), which needs micromamba
-  --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership, security and smoke; the default is 3
+  --hosts N        number of hosts, from 3 to 5, or 1 for the suites membership, security, sole and smoke; the default is 3
   --runtime NAME   install etcd-agent (native) or etcd-agent-jvm (jvm); the default is native if a JDK 25 is installed
   --release NAME   bookworm (systemd 252, the default), trixie (257, with Docker and Podman) or bullseye (247)
   --limit MINUTES  timeout of the whole run; scenarios not run by then fail; the default is 40
@@ -55,6 +55,7 @@ scenarios_needing_tools() {
     scenarios_in comparison.sh
     scenarios_in history.sh
     scenarios_in causes.sh
+    scenarios_in field.sh
     scenarios_in runbook.sh
     scenarios_in release.sh
     scenarios_in stored.sh
@@ -79,6 +80,7 @@ all_scenarios() {
     scenarios_in incidents.sh
     scenarios_in evidence.sh
     scenarios_in facts.sh
+    scenarios_in sole.sh
     scenarios_in guard.sh
     scenarios_in membership.sh
     scenarios_needing_tools
@@ -196,7 +198,7 @@ main() {
         esac
     done
     [[ $count = [13-5] && $layout = @(debian|kubespray|kubeadm) && $agent_runtime = @(native|jvm) && $host_release = @(bullseye|bookworm|trixie) &&
-        $suite = ?(layouts|units|membership|power_cuts|security|large_database|limits|guard|upgrade|procedures|advice|incidents|evidence|facts|inspect|causes|quiet|packages|ansible|remote|restore|backups|maintenance|patch_day|disturbances|comparison|defragment|drain|history|runbook|release|smoke|platforms) ]] || { usage >&2; exit 2; }
+        $suite = ?(layouts|units|membership|power_cuts|security|large_database|limits|guard|upgrade|procedures|advice|incidents|evidence|facts|inspect|causes|field|sole|quiet|packages|ansible|remote|restore|backups|maintenance|patch_day|disturbances|comparison|defragment|drain|history|runbook|release|smoke|platforms) ]] || { usage >&2; exit 2; }
     if [ "$layout" = kubeadm ]; then version=${version:-3.6}; else version=${version:-3.4}; fi
     failures=0
     deadline=$((SECONDS + 60 * limit))
