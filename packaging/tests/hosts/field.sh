@@ -147,8 +147,11 @@ scenario_field_own_cause_precedes_lost_quorum() {
     ends_incident
 }
 
-# siderolabs/talos#9075. These two run last, because the addresses stay.
+# siderolabs/talos#9075. These two run last, because they leave other addresses in the settings.
 scenario_field_all_hosts_have_moved() {
+    # The small volume that earlier scenarios have given host3 would not outlast its boot.
+    assert recreate_hosts || return 1
+    assert collect_report || return 1
     assert write_keys host1 /moved 20 || return 1
     assert move_all_hosts 's/OLD:/NEW:/g' || return 1
     shows_first_screen host1 "Cluster is unavailable: The member list in etcd's data still has the old peer URL" || return 1
