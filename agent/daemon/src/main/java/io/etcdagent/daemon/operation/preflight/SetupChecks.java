@@ -24,7 +24,8 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Finds what is wrong with the setup of a running member: it will not start at boot, other hosts cannot use it, its JSON gateway does not work, or it has data of the v2 API. Runs on the thread of {@link PreflightMonitor}.
+ * Finds what is wrong with the setup of a running member: it will not start at boot, other hosts cannot use it, its JSON
+ * gateway does not work, or it has data of the v2 API. Runs on the thread of {@link PreflightMonitor}.
  */
 public final class SetupChecks {
     private static final Logger log = LoggerFactory.getLogger(SetupChecks.class);
