@@ -1,7 +1,5 @@
 package io.etcdagent.simulation.etcd;
 
-import static org.junit.jupiter.api.Assertions.assertEquals;
-
 import com.google.protobuf.ByteString;
 import io.etcdagent.daemon.etcd.client.Transaction.Write;
 import io.etcdagent.daemon.etcd.model.Alarm;
@@ -35,7 +33,10 @@ final class AppendedEntries {
                 if (record.varint(1) == ENTRY_RECORD_TYPE) {
                     ProtoMessage entry = record.message(3);
                     log = log.append(entry.varint(2), apply(log.state(), entry.message(4)), true);
-                    assertEquals(log.index(), entry.varint(3));
+                    // simulate.sh runs this without JUnit.
+                    if (log.index() != entry.varint(3)) {
+                        throw new AssertionError("entry " + entry.varint(3) + " was appended at " + log.index());
+                    }
                 }
             }
         } catch (IOException e) {
