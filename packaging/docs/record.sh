@@ -3,8 +3,8 @@
 set -uo pipefail
 export LC_ALL=C
 here=$(dirname "$0")
-# shellcheck source=packaging/tests/hosts/variables.sh
-. "$here/../tests/hosts/lib.sh"
+# shellcheck source=agent/host-tests/lib/variables.sh
+. "$here/../../agent/host-tests/lib.sh"
 
 usage() {
     cat <<'END'
@@ -61,7 +61,7 @@ main() {
         *) usage >&2; exit 2 ;;
     esac
     setup_cluster 3.5 debian 3
-    { scenario_install && start_observer; } || die "cannot install the package or start the workload"
+    { install_on_all_hosts && start_observer; } || die "cannot install the package or start the workload"
     { make_leader host1 && roll_back host3 && shows_first_screen host3 'etcd-agentctl recover'; } || die "cannot roll back the member"
     recording=$(record_recovery) || die "the recovery failed: $recording"
     { await_idle_cluster && verify_report host3; } || die "the recovery could not be verified"

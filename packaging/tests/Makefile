@@ -286,4 +286,4 @@ restore-1 restore-5: restore-%: $(native) image-tools
 runbook: $(native) image-tools etcd-3.5.37 etcd-3.6 promtool rclone
 	$(job) hosts 50 host_tests 900 --etcd 3.5.37 --suite runbook
 regressions: $(native)
-	$(job) hosts 12 bash packaging/tests/hosts/cases.sh
+	$(job) hosts 12 bash agent/host-tests/cases.sh

@@ -22,8 +22,8 @@ provide_image() {
     local packages=() directory
     # 77 means skipped, as in Automake.
     can_create_hosts || return 77
-    # shellcheck source=packaging/tests/hosts/base.sh
-    . packaging/tests/hosts/base.sh
+    # shellcheck source=agent/host-tests/lib/base.sh
+    . agent/host-tests/lib/base.sh
     case $1 in
         image-jvm) packages=("$java_package") ;;
         image-tools) packages=("${tool_image_packages[@]}") ;;
@@ -57,10 +57,10 @@ shell_scripts() {
     find . -name target -prune -o -type f -exec awk 'FNR == 1 && /^#!.*sh$|^# shellcheck shell=/ { print FILENAME } { nextfile }' {} +
 }
 
-# The host tests source all suites into one shell, where a later function silently replaces one of the same name.
+# A later function silently replaces one of the same name, and the runner finds a scenario by its name.
 check_unique_functions() {
     local duplicates
-    duplicates=$(grep -ohE '^[a-z0-9_]+\(\)' packaging/setup.sh packaging/tests/hosts/*.sh | grep -vxE '(main|usage)\(\)' | sort | uniq -d)
+    duplicates=$(grep -ohE '^[a-z0-9_]+\(\)' packaging/setup.sh agent/host-tests/{.,lib,suites}/*.sh | grep -vxE '(main|usage)\(\)' | sort | uniq -d)
     [ -z "$duplicates" ] || die "defined more than once in the host tests: ${duplicates//$'\n'/ }"
 }
 
@@ -69,7 +69,7 @@ check_alert_coverage() {
     local untested exempt='AgentHealthStale|AgentMeasurementsStale|MemberRaftLag|FragmentationHigh'
     exempt+='|LockHeldTooLong|LockWaitTooLong|OperationIncomplete'
     untested=$(sed -n 's/^ *- alert: //p' packaging/packages/prometheus/etcd-agent.rules.yml | grep -vxE "Etcd($exempt)" |
-        grep -vxFf <(grep -ohE 'alerts_fire( Etcd\w+)+' packaging/tests/hosts/*.sh | tr ' ' '\n'))
+        grep -vxFf <(grep -ohE 'alerts_fire( Etcd\w+)+' agent/host-tests/suites/*.sh | tr ' ' '\n'))
     [ -z "$untested" ] || { log "no host scenario expects these alerts with alerts_fire: ${untested//$'\n'/ }" && return 1; }
 }
 
@@ -152,7 +152,7 @@ test_concurrent_and_interrupted_quickstarts() {
 
 # host_tests SECONDS ARGUMENT…: ends before the job's timeout, so that the log lists the scenarios that were not run.
 host_tests() {
-    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-$1} bash packaging/tests/hosts/test.sh --limit $((TEST_JOB_MINUTES - 1)) "${@:2}"
+    SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-$1} bash agent/host-tests/test.sh --limit $((TEST_JOB_MINUTES - 1)) "${@:2}"
 }
 
 # generated_units FIRST_SEED ARGUMENT…

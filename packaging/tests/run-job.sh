@@ -24,11 +24,11 @@ workspace=$out/work/$name
 # Prints the checksums of the job's input files. Every file is an input, unless it is excluded here. The scheduler is
 # excluded, because all that it contributes to a job is the command.
 input_sums() {
-    local unused='[A-Z]+[.]md$|packaging/(benchmarks/|test[.]sh$|tests/(Makefile|run-job[.]sh|runner-test[.]sh|simulate[.]sh)$)'
+    local unused='[A-Z]+[.]md$|agent/benchmarks/|packaging/(test[.]sh$|tests/(Makefile|run-job[.]sh|runner-test[.]sh|simulate[.]sh)$)'
     case $kind in
-        build | java) grep -vE "^[^ ]+  [.]/($unused|packaging/(tests/hosts|ansible)/)" ;;
+        build | java) grep -vE "^[^ ]+  [.]/($unused|agent/host-tests/|packaging/ansible/)" ;;
         hosts) grep -vE "^[^ ]+  [.]/($unused|.*/src/test/)" ;;
-        tool) grep -E '^[^ ]+  [.]/packaging/.*[.]sh$' ;;
+        tool) grep -E '^[^ ]+  [.]/(packaging|agent/host-tests)/.*[.]sh$' ;;
         package | all) cat ;;
     esac <"$out/source.sums"
 }

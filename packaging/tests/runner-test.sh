@@ -11,7 +11,7 @@ export CONTROL XDG_CACHE_HOME=$CONTROL/cache CPU_JOBS=2 CLUSTER_JOBS=2 CI=true
 unset TEST_SELECTED_JOB
 
 create_tree() {
-    mkdir -p "$CONTROL"/tree/{module/src/{main,test},packaging/tests/hosts}
+    mkdir -p "$CONTROL"/tree/{module/src/{main,test},packaging/tests,agent/host-tests}
     (cd "$root" && cp --parents .gitignore packaging/{setup.sh,test.sh,tests/{Makefile,run-job.sh}} "$CONTROL/tree")
     cd "$CONTROL/tree"
     cat >packaging/tests/commands.sh <<'END'
@@ -45,7 +45,7 @@ test_change_invalidates_only_dependent_jobs() {
     echo 1 >module/src/test/ATest.java && run 0 --ci && ran build unit && did_not_run hosts-jvm
     # The results of the tests hold again, but the output of the build has been replaced.
     rm module/src/test/ATest.java && run 0 --ci && ran build package-jvm && did_not_run unit
-    echo 1 >packaging/tests/hosts/a.sh && run 0 --ci && ran style hosts-jvm && did_not_run build unit
+    echo 1 >agent/host-tests/a.sh && run 0 --ci && ran style hosts-jvm && did_not_run build unit
     echo 'echo 2 >version' >"$CONTROL/etcd-3.5" && run 0 --ci && ran integration && did_not_run unit
 }
 

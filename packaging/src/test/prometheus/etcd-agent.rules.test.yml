@@ -1,4 +1,4 @@
-# The host scenarios test the rules with scrapes of real incidents; see packaging/tests/hosts/alerts.sh. Series are written
+# The host scenarios test the rules with scrapes of real incidents; see agent/host-tests/lib/alerts.sh. Series are written
 # by hand only for what such a scrape cannot show. Each section says why.
 rule_files: [../../../packages/prometheus/etcd-agent.rules.yml]
 evaluation_interval: 1m

@@ -88,7 +88,7 @@ import org.junit.jupiter.params.provider.MethodSource;
  * Opens what real agents of each release have stored. A change that fails here loses data in an upgrade, often with no
  * more than a warning in the log, so give the format a reader for the old content and leave the captures alone.
  *
- * <p>{@code packaging/tests/hosts/stored.sh} has made them. Each {@code stored/RELEASE/MOMENT} has one host's {@code
+ * <p>{@code agent/host-tests/suites/stored.sh} has made them. Each {@code stored/RELEASE/MOMENT} has one host's {@code
  * state} directory, the agent's files in etcd's {@code data} directory, and {@code keys.tsv} if a member was running.
  */
 class StoredDataTest {

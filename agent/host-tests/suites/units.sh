@@ -1,0 +1,112 @@
+# shellcheck shell=bash
+# Host scenarios for the forms of etcd's unit that are easily misread.
+# shellcheck disable=SC2016,SC2034,SC2154 # variables expand on the test host, or are shared with test.sh
+
+# GENERATED_UNITS and GENERATED_UNITS_SEED select the cases. One host is enough.
+scenario_units_generated() {
+    assert python3 -B "$programs/units.py" "$(host_init_pid host1)" "${GENERATED_UNITS_SEED:-1}" "${GENERATED_UNITS:-6}"
+}
+
+scenario_units_rare_forms() {
+    assert python3 -B "$programs/units.py" "$(host_init_pid host1)"
+}
+
+scenario_units_with_quoted_arguments() {
+    assert select_victim
+    assert switch_layout quoted_arguments
+    assert exits_with 0 ctl "$victim" restart --settle 0
+    assert exits_with 0 ctl "$victim" stop
+    assert exits_with 0 on_host "$victim" etcd-agent --check-start
+    assert exits_with 0 ctl "$victim" start --settle 0
+    assert switch_layout environment_file
+}
+
+scenario_units_with_variables_of_systemd() {
+    assert select_victim
+    assert switch_layout system_variables
+    assert exits_with 0 ctl "$victim" health
+    assert output_lacks bootstrap
+    assert exits_with 0 ctl "$victim" restart --settle 0
+    assert stop_and_start_with_new_agent
+    assert switch_layout environment_file
+}
+
+# No file shows this change, and etcd rejects the value.
+scenario_units_with_variable_of_manager() {
+    assert select_victim
+    expected_down=() || abort
+    assert exits_with 0 ctl "$victim" restart --dry-run
+    assert on_host "$victim" systemctl set-environment ETCD_HEARTBEAT_INTERVAL=5000
+    assert exits_with 3 ctl "$victim" restart
+    assert on_host "$victim" systemctl unset-environment ETCD_HEARTBEAT_INTERVAL
+    assert exits_with 0 ctl "$victim" restart --dry-run
+}
+
+scenario_units_with_yaml_of_etcd() {
+    assert select_victim
+    assert switch_layout unusual_yaml
+    assert exits_with 0 ctl "$victim" health
+    assert exits_with 0 ctl "$victim" restart --settle 0
+    assert switch_layout environment_file
+}
+
+scenario_units_with_retention_without_mode() {
+    assert select_victim
+    assert switch_layout config_file 'ETCD_AUTO_COMPACTION_RETENTION="1"'
+    assert exits_with 0 ctl "$victim" health --detail
+    assert output_lacks 'compaction is enabled'
+    assert switch_layout config_file 'ETCD_AUTO_COMPACTION_RETENTION="1"' ETCD_AUTO_COMPACTION_MODE=periodic
+    assert exits_with 0 ctl "$victim" health --detail
+    assert output_contains 'compaction is enabled'
+    assert switch_layout environment_file
+}
+
+scenario_units_with_log_in_file() {
+    fails_with_output StandardOutput=append:/var/log/%N.log 'already in use'
+}
+
+scenario_units_with_log_in_unreadable_file() {
+    assert select_victim
+    assert on_host "$victim" install -m 0600 /dev/null /var/log/private.log
+    assert fails_with_output StandardOutput=append:/var/log/private.log 'tail -n 50 /var/log/private.log'
+}
+
+scenario_units_with_log_in_namespace() {
+    fails_with_output LogNamespace=etcd 'already in use'
+}
+
+# --- Fixtures --------------------------------------------------------------------------------------
+
+# fails_with_output LINE TEXT: another program takes the peer port, which only etcd's log can tell. 'health' must have the text.
+fails_with_output() {
+    assert select_victim
+    assert add_drop_in "$victim" etcd.service '[Service]' Restart=no "$1"
+    assert on_host "$victim" systemctl stop etcd
+    assert on_host "$victim" systemd-run -q --unit=intruder --socket-property=ListenStream=2380 sleep infinity
+    assert exits_with 1 on_host "$victim" systemctl start etcd
+    assert await 30 health_mentions "$victim" "$2"
+    assert on_host "$victim" systemctl stop intruder.socket intruder.service
+    assert remove_drop_ins "$victim" etcd.service
+    assert exits_with 0 ctl "$victim" start --settle 0
+}
+
+write_unusual_yaml_layout() {
+    write_config_file_layout "$1"
+    printf '%s\n' 'wal-dir: ~' '<<: {max-wals: 010}' --- >>"$1/etc/etcd/etcd.conf"
+}
+
+write_quoted_arguments_layout() {
+    grep -v '^ETCD_DATA_DIR=' >"$1/etc/etcd/etcd.conf"
+    write_etcd_unit "$1" EnvironmentFile=/etc/etcd/etcd.conf \
+        "ExecStart=/usr/bin/etcd --log-rotation-config-json '{\"maxsize\": 100, \"maxage\": 0}' --wal-dir \"\" --data-dir $(data_directory)"
+}
+
+# The agent's sandbox hides the credential, so this is a key that the agent does not need itself.
+write_system_variables_layout() {
+    local settings
+    settings=$(cat)
+    grep -Ev '^ETCD_(DATA_DIR|PEER_KEY_FILE)=' <<<"$settings" >"$1/etc/etcd/etcd.conf"
+    write_etcd_unit "$1" EnvironmentFile=/etc/etcd/etcd.conf StateDirectory=etcd/default StateDirectoryMode=0700 \
+        "LoadCredential=key:$(sed -n 's/^ETCD_PEER_KEY_FILE=//p' <<<"$settings")" \
+        'ExecStart=/usr/bin/etcd --data-dir ${STATE_DIRECTORY} --peer-key-file ${CREDENTIALS_DIRECTORY}/key'
+}
