@@ -291,24 +291,26 @@ fetch_promtool() {
         { log "promtool could not be fetched"; return 1; }
 }
 
-# --- OpenAPI client generator --------------------------------------------------------------------
+# --- PyPI ----------------------------------------------------------------------------------------
 
-generator_version=0.29.1
+generator_directory() { pypi_directory openapi-python-client 0.29.1; }
+ruff_directory() { pypi_directory ruff 0.17.9; }
+mypy_directory() { pypi_directory mypy 2.5.0; }
 
-# Prints a directory with openapi-python-client, installing it from PyPI into the cache if necessary.
-generator_directory() {
-    local venv=$cache/openapi-python-client-$generator_version
-    with_cache_lock fetch_generator "$venv" >&2 && printf '%s\n' "$venv/bin"
+# pypi_directory NAME VERSION: prints a directory with the program, installing it into the cache if necessary.
+pypi_directory() {
+    local venv=$cache/$1-$2
+    with_cache_lock fetch_from_pypi "$venv" "$1==$2" >&2 && printf '%s\n' "$venv/bin"
 }
 
 # A virtual environment cannot be renamed into place, so a file marks it as complete.
-fetch_generator() {
+fetch_from_pypi() {
     [ ! -e "$1/complete" ] || return 0
-    log "Fetching openapi-python-client"
-    if python3 -m venv --clear "$1" && "$1/bin/pip" install --quiet "openapi-python-client==$generator_version"; then
+    log "Fetching $2"
+    if python3 -m venv --clear "$1" && "$1/bin/pip" install --quiet "$2"; then
         touch "$1/complete"
     else
-        log "openapi-python-client could not be fetched"
+        log "$2 could not be fetched"
         return 1
     fi
 }

@@ -56,10 +56,10 @@ suite_of() {
 install_tools() {
     require mvn openssl curl ps flock setsid setpriv python3
     [ "$1" != short ] || return 0
-    require unzip shellcheck dpkg-deb
+    require unzip shellcheck dpkg-deb python3-venv
     ! can_create_hosts || require cc debootstrap systemd-nspawn rsync
     [ "$1" = all ] || return 0
-    require python3-venv rpmbuild lintian rpmlint cc zlib strip nft strace mkfs.ext4
+    require rpmbuild lintian rpmlint cc zlib strip nft strace mkfs.ext4
     # Debian 12, for example, has no such package.
     if [ "$(id -u)" = 0 ] && apt-cache show "${tool_packages[jdk-25]}" >/dev/null 2>&1; then require jdk-25; fi
 }

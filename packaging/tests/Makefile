@@ -19,7 +19,7 @@ short_build := build etcd-3.5
 short_cpu := unit-daemon unit simulation
 short_clusters := integration integration-daemon
 
-ci_cpu := shellcheck promtool simulation-ci image-jvm lint image-tools style unit-ci package-jvm links simulate
+ci_cpu := shellcheck promtool ruff mypy simulation-ci image-jvm lint image-tools style python unit-ci package-jvm links simulate
 ci_clusters := integration-daemon-ci integration-ci quickstart
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_alone := hosts-jvm remote-jvm
@@ -71,7 +71,7 @@ job = exec bash '$(tests)run-job.sh' $@ '$^'
 
 etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
-promtool shellcheck generator kubernetes rclone:
+promtool shellcheck ruff mypy generator kubernetes rclone:
 	$(job) tool 15 provide_$@
 image image-jvm image-tools image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni:
 	$(job) tool 15 provide_image $@
@@ -88,6 +88,8 @@ lint:
 	$(job) java 12 maven -ntp -Plint -Denforcer.skip test-compile
 style: shellcheck
 	$(job) all 10 check_style
+python: ruff mypy
+	$(job) all 5 check_python
 links: package-jvm
 	$(job) all 2 check_links
 package-lint: packages

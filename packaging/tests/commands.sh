@@ -14,6 +14,8 @@ exec 7>&-
 provide_etcd() { "$(etcd_directory "$1")/etcd" --version | sed -n 1p | tee version; }
 provide_promtool() { "$(promtool_directory)/promtool" --version 2>&1 | sed -n 1p | tee version; }
 provide_shellcheck() { shellcheck --version | sed -n 2p | tee version; }
+provide_ruff() { "$(ruff_directory)/ruff" --version | tee version; }
+provide_mypy() { "$(mypy_directory)/mypy" --version | tee version; }
 provide_generator() { "$(generator_directory)/openapi-python-client" --version | tee version; }
 provide_kubernetes() { "$(kubectl_directory)/kubectl" version --client && "$(kubernetes_directory)/kubelet" --version | tee version; }
 provide_rclone() { "$(rclone_directory)/rclone" version | sed -n 1p | tee version; }
@@ -71,6 +73,16 @@ check_alert_coverage() {
     untested=$(sed -n 's/^ *- alert: //p' packaging/packages/prometheus/etcd-agent.rules.yml | grep -vxE "Etcd($exempt)" |
         grep -vxFf <(grep -ohE 'alerts_fire( Etcd\w+)+' agent/host-tests/suites/*.sh | tr ' ' '\n'))
     [ -z "$untested" ] || { log "no host scenario expects these alerts with alerts_fire: ${untested//$'\n'/ }" && return 1; }
+}
+
+# Lints all Python that is not exempt, and checks the types of what is no test.
+check_python() {
+    local files sources
+    mapfile -t files < <(find . -name target -prune -o -name '*.py' -printf '%P\n' | grep -vxFf packaging/tests/python-exempt.txt)
+    mapfile -t sources < <(printf '%s\n' "${files[@]}" | grep -vE '^agent/host-tests/|/src/test/|^packaging/tests/')
+    log "Linting ${#files[@]} files, and checking the types of ${#sources[@]}"
+    "$(ruff_directory)/ruff" check --no-cache --config packaging/tests/ruff.toml "${files[@]}" || return 1
+    [ "${#sources[@]}" = 0 ] || "$(mypy_directory)/mypy" --strict --cache-dir /dev/null "${sources[@]}"
 }
 
 check_links() {

@@ -15,7 +15,7 @@ def differences(expected: object, actual: object, path: str) -> Iterator[str]:
             elif f"{path}.{name}" != ".metadata.resourceVersion":
                 yield from differences(expected[name], actual.get(name), f"{path}.{name}")
     elif isinstance(expected, list) and isinstance(actual, list) and len(expected) == len(actual):
-        for index, pair in enumerate(zip(expected, actual)):
+        for index, pair in enumerate(zip(expected, actual, strict=True)):
             yield from differences(*pair, f"{path}[{index}]")
     elif expected != actual or type(expected) is not type(actual):
         yield f"{path}: {actual!r} instead of {expected!r}"

@@ -202,11 +202,13 @@ class Generator:
     def add_distractions(self) -> None:
         """Adds what looks like a setting, and has no effect on etcd."""
         wrong = f"{self.case.directory}/wrong"
-        for line in [f"export ETCD_DATA_DIR={wrong}", f"# ETCD_DATA_DIR={wrong}", f";ETCD_NAME={wrong}", "no assignment", f"ETCD_wal_dir={wrong}"]:
+        comments = [f"# ETCD_DATA_DIR={wrong}", f";ETCD_NAME={wrong}"]
+        for line in [f"export ETCD_DATA_DIR={wrong}", *comments, "no assignment", f"ETCD_wal_dir={wrong}"]:
             if self.chance(0.15):
                 self.file_lines.insert(self.random.randint(0, len(self.file_lines)), line)
         if self.chance(0.2):
-            self.case.lines += ["Environment=ETCD_FORCE_NEW_CLUSTER=true", "UnsetEnvironment=ETCD_FORCE_NEW_CLUSTER" + self.random.choice(["", "=true"])]
+            unset = "UnsetEnvironment=ETCD_FORCE_NEW_CLUSTER" + self.random.choice(["", "=true"])
+            self.case.lines += ["Environment=ETCD_FORCE_NEW_CLUSTER=true", unset]
         if self.chance(0.2):
             self.arguments.insert(0, self.random.choice(["$UNSET", "--pre-vote", "--pre-vote=false"]))
 

@@ -57,7 +57,8 @@ class Host:
 
     def check(self, case: Case, option: str) -> subprocess.CompletedProcess[str]:
         """Runs one of the agent's checks for the unit."""
-        return self.run("env", f"ETCD_AGENT_UNIT={case.unit}", f"ETCD_AGENT_STATE_DIR={case.directory}/agent", "etcd-agent", option, check=False)
+        variables = [f"ETCD_AGENT_UNIT={case.unit}", f"ETCD_AGENT_STATE_DIR={case.directory}/agent"]
+        return self.run("env", *variables, "etcd-agent", option, check=False)
 
 
 def start(host: Host, case: Case) -> dict[str, str] | None:
