@@ -12,7 +12,8 @@ declare -A tool_packages=(
     [python3]=python3 [shellcheck]=shellcheck [unzip]=unzip [strip]=binutils [rsync]=rsync [jdk-25]=openjdk-25-jdk-headless
     [python3-venv]=python3-venv [dpkg-deb]=dpkg [rpmbuild]=rpm [lintian]=lintian [rpmlint]=rpmlint [git]=git [make]=make
     [setpriv]=util-linux [nft]=nftables [strace]=strace [mkfs.ext4]=e2fsprogs
-    [ssh]=openssh-client [qemu-system-x86_64]=qemu-system-x86 [cloud-localds]=cloud-image-utils [zlib]=zlib1g-dev
+    [ssh]=openssh-client [qemu-system-x86_64]=qemu-system-x86 [qemu-system-aarch64]=qemu-system-arm [patchelf]=patchelf
+    [cloud-localds]=cloud-image-utils [zlib]=zlib1g-dev
 )
 
 log() { printf '%s\n' "$*" >&2; }
@@ -327,6 +328,12 @@ kubectl_directory() { conda_directory "kubectl-$kubernetes_version" "kubernetes-
 
 # Prints a directory with rclone, which is also the tests' S3 server. Debian 12's version is too old for that.
 rclone_directory() { conda_directory "rclone-$rclone_version" "rclone=$rclone_version"; }
+
+# Prints a directory with the oldest glibc that the native binary supports.
+oldest_glibc_directory() {
+    local programs
+    programs=$(conda_directory glibc-2.34 sysroot_linux-64=2.34) && printf '%s\n' "${programs%/bin}/x86_64-conda-linux-gnu/sysroot/lib64"
+}
 
 # conda_directory NAME PACKAGE: prints a directory with the package's programs, fetching it into the cache if necessary.
 conda_directory() {

@@ -59,7 +59,7 @@ install_tools() {
     require unzip shellcheck dpkg-deb python3-venv
     ! can_create_hosts || require cc debootstrap systemd-nspawn rsync
     [ "$1" = all ] || return 0
-    require rpmbuild lintian rpmlint cc zlib strip nft strace mkfs.ext4
+    require patchelf qemu-system-x86_64 qemu-system-aarch64 rpmbuild lintian rpmlint cc zlib strip nft strace mkfs.ext4
     # Debian 12, for example, has no such package.
     if [ "$(id -u)" = 0 ] && apt-cache show "${tool_packages[jdk-25]}" >/dev/null 2>&1; then require jdk-25; fi
 }

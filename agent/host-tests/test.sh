@@ -213,7 +213,7 @@ main() {
     [[ ${selected[*]} != *@(power_cuts_|survives_full_disk)* ]] || { require mkfs.ext4 && host_disks=ext4; }
     [[ ${selected[*]} != *patroni_* ]] || host_packages+=("${patroni_packages[@]}")
     if [[ ${selected[*]} = *smoke_test_* ]]; then
-        host_packages=("$java_package")
+        host_packages=("${smoke_image_packages[@]}")
     elif [ "$host_release" = trixie ]; then
         host_packages+=("${container_packages[@]}")
     fi

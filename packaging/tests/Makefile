@@ -24,15 +24,15 @@ ci_clusters := integration-daemon-ci integration-ci quickstart
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_alone := hosts-jvm remote-jvm
 
-long_cpu := packages image image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
+long_cpu := packages image image-trixie image-smoke image-trixie-smoke image-bullseye image-kubelet image-patroni generator kubernetes rclone etcd-3.3 etcd-3.4 etcd-3.5.37 etcd-3.6 etcd-3.7 \
     unit-long mutations simulation-long unit-latest-jdk package-lint runner
 long_clusters := golden-long commands guard debian runbook remote maintenance patch-day disturbances disturbances-1 disturbances-3.6 history restore restore-1 restore-5 integration-long integration-3.4 faults integration-extra upgrade \
     procedures advice kubeadm incidents-3.4 incidents-3.6 evidence facts inspect comparison causes field sole quiet power-cuts debian-13 systemd-247 ansible membership-3.4 membership-3.7 package-hosts large-database limits defragment defragment-3.4 defragment-3.6 defragment-3.7 drain-3.5.37 drain-3.6 drain-3.7 restarts-3.4 restarts-3.5.37 restarts-3.6 restarts-3.7 layouts security \
     smoke smoke-13 five-hosts patroni patroni-running patroni-paused patroni-lost patroni-reboots apiserver backups systemd-257 kubespray regressions hosts-3.7 hosts-3.3 readers-3.6 readers-3.7 \
     units units-252-3.4 units-252-3.6 units-257-3.4 units-257-3.6 settings-3.4 settings-3.6 certificates-native certificates-jvm
-# These jobs keep two CPUs busy: the first restarts five members in turn under write load, and the others run five or
-# more JVM agents.
-long_alone := guard-five double-failures quickstart-long
+# These jobs keep two CPUs busy: the first restarts five members in turn under write load, the next two run five or
+# more JVM agents, and the last two emulate a machine.
+long_alone := guard-five double-failures quickstart-long arm64 selinux
 
 .PHONY: short ci all list-short list-ci list-all
 stage = +exec $(MAKE) -f '$(tests)Makefile'
@@ -73,7 +73,7 @@ etcd-3.3 etcd-3.4 etcd-3.5 etcd-3.5.37 etcd-3.6 etcd-3.7:
 	$(job) tool 15 provide_etcd $(@:etcd-%=%)
 promtool shellcheck ruff mypy generator kubernetes rclone:
 	$(job) tool 15 provide_$@
-image image-jvm image-tools image-trixie image-trixie-jvm image-bullseye image-kubelet image-patroni:
+image image-jvm image-tools image-trixie image-smoke image-trixie-smoke image-bullseye image-kubelet image-patroni:
 	$(job) tool 15 provide_image $@
 build:
 	$(job) build 12 build package
@@ -255,10 +255,14 @@ membership-3.4 membership-3.7: membership-%: $(native) etcd-%
 	$(job) hosts 25 host_tests 600 --etcd $* --hosts 1 --suite membership
 package-hosts: $(native) image-tools
 	$(job) hosts 20 host_tests 900 --suite packages
-smoke: packages image-jvm etcd-3.5 etcd-3.6
-	$(job) hosts 10 host_tests 300 --etcd 3.6 --hosts 1 --suite smoke
-smoke-13: packages image-trixie-jvm etcd-3.5
+smoke: packages image-smoke etcd-3.5 etcd-3.6
+	$(job) hosts 15 host_tests 300 --etcd 3.6 --hosts 1 --suite smoke
+smoke-13: packages image-trixie-smoke etcd-3.5
 	$(job) hosts 10 host_tests 300 --release trixie --etcd 3.5 --hosts 1 smoke_test_passes
+arm64: packages
+	$(job) hosts 60 machine_tests arm64 etcd-agent-jvm
+selinux: packages
+	$(job) hosts 40 machine_tests selinux etcd-agent etcd-agent-jvm
 ansible: $(native) image-tools
 	$(job) hosts 30 host_tests 1500 --suite ansible
 remote: $(native) image-tools

@@ -30,7 +30,8 @@ provide_image() {
         image-jvm) packages=("$java_package") ;;
         image-tools) packages=("${tool_image_packages[@]}") ;;
         image-trixie) host_release=trixie packages=("${container_packages[@]}") ;;
-        image-trixie-jvm) host_release=trixie packages=("$java_package") ;;
+        image-smoke) packages=("${smoke_image_packages[@]}") ;;
+        image-trixie-smoke) host_release=trixie packages=("${smoke_image_packages[@]}") ;;
         image-kubelet) packages=("${kubelet_packages[@]}") ;;
         image-patroni) packages=("${tool_image_packages[@]}" "${patroni_packages[@]}") ;;
         image-bullseye) host_release=bullseye ;;
@@ -165,6 +166,14 @@ test_concurrent_and_interrupted_quickstarts() {
 # host_tests SECONDS ARGUMENT…: ends before the job's timeout, so that the log lists the scenarios that were not run.
 host_tests() {
     SCENARIO_TIMEOUT=${SCENARIO_TIMEOUT:-$1} bash agent/host-tests/test.sh --limit $((TEST_JOB_MINUTES - 1)) "${@:2}"
+}
+
+# machine_tests MACHINE PACKAGE…: each is the name of a .deb in packaging/target.
+machine_tests() {
+    local packages name
+    [ "$(id -u)" = 0 ] || return 77
+    mapfile -t packages < <(for name in "${@:2}"; do compgen -G "packaging/target/${name}_*.deb"; done)
+    bash agent/host-tests/machine.sh "$1" "${packages[@]}"
 }
 
 # generated_units FIRST_SEED ARGUMENT…

@@ -17,6 +17,9 @@ java_package=default-jre-headless
 # The tools that some long scenarios need. They share one image, so that it is built only once.
 tool_image_packages=("$java_package" rpm ansible-core python3-apt openssh-server rsync curl sudo)
 
+# The smoke test installs either kind of package, on a host without the other tools.
+smoke_image_packages=("$java_package" dnf rpm)
+
 # The container engines, as trixie packages them.
 container_packages=(docker.io docker-cli podman crun)
 

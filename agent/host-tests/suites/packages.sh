@@ -1,7 +1,7 @@
 # shellcheck shell=bash
 # Host scenarios for the .rpm files, and for switching between etcd-agent and etcd-agent-jvm. They need all four packages.
 #
-# The hosts run Debian, whose rpm has an empty database. The dependencies of the .rpm files are therefore not tested.
+# The hosts run Debian, whose rpm has an empty database. These scenarios therefore ignore the dependencies; see smoke.sh.
 # shellcheck disable=SC2034,SC2154 # variables are shared with test.sh
 
 scenario_rpm_lifecycle() {
