@@ -52,10 +52,10 @@ boot() {
 
 # unpack PACKAGE DIRECTORY: for the packages that must not be installed.
 unpack() {
-    mkdir -p "$work/apt"/{lists,archives}/partial && private_sources bookworm >"$work/apt/sources.list" &&
-        private_apt "$work/apt" apt-get -o APT::Architectures="$architecture" -o APT::Architecture="$architecture" update -qq &&
-        (cd "$work/apt" && private_apt "$work/apt" apt-get -o APT::Architectures="$architecture" -o APT::Architecture="$architecture" download -qq "$1") &&
-        dpkg-deb --extract "$work/apt/$1"_*.deb "$2"
+    mkdir -p "$scratch/apt"/{lists,archives}/partial && private_sources bookworm >"$scratch/apt/sources.list" &&
+        private_apt "$scratch/apt" apt-get -o APT::Architectures="$architecture" -o APT::Architecture="$architecture" update -qq &&
+        (cd "$scratch/apt" && private_apt "$scratch/apt" apt-get -o APT::Architectures="$architecture" -o APT::Architecture="$architecture" download -qq "$1") &&
+        dpkg-deb --extract "$scratch/apt/$1"_*.deb "$2"
 }
 
 # Logs root in, as an administrator would. That gives the test an administrator's SELinux context, which a unit lacks.
@@ -87,21 +87,21 @@ sleep 60
 END
 }
 
-# build_disk DIRECTORY: builds in $work and renames it, so that a cached disk is always complete.
+# build_disk DIRECTORY: builds in $scratch and renames it, so that a cached disk is always complete.
 build_disk() {
-    local tree=$work/tree built=$work/built mirror kernel foreign=()
+    local tree=$scratch/tree built=$scratch/built mirror kernel foreign=()
     log "Building the machine's disk"
     [ "$architecture" = "$(dpkg --print-architecture)" ] || foreign=(--foreign)
-    mirror=$(private_sources bookworm | grep -oE '[a-z]+://[^ ]+') && mkdir "$built" &&
-        debootstrap "${foreign[@]}" --arch "$architecture" --variant=minbase \
-            --include="systemd,systemd-sysv,udev,dbus,libpam-systemd,procps,openssl,openjdk-17-jre-headless,$java_package$packages" \
-            bookworm "$tree" "$mirror" >"$work/log" 2>&1 || { tail -n 20 "$work/log" >&2; return 1; }
-    unpack etcd-server "$tree/root/etcd" && unpack etcd-client "$tree/root/etcd" && unpack "linux-image-cloud-$architecture" "$work/kernel" &&
-        kernel=$(dpkg-deb --field "$work/apt"/linux-image-cloud-*.deb Depends | cut -d ' ' -f 1) && unpack "$kernel" "$work/kernel" &&
-        cp "$work"/kernel/boot/vmlinuz-* "$built/kernel" && write_login "$tree" || return 1
+    mirror=$(private_sources bookworm | grep -oE '[a-z]+://[^ ]+') && mkdir "$built" || return 1
+    debootstrap "${foreign[@]}" --arch "$architecture" --variant=minbase \
+        --include="systemd,systemd-sysv,udev,dbus,libpam-systemd,procps,openssl,openjdk-17-jre-headless,$java_package$packages" \
+        bookworm "$tree" "$mirror" >"$scratch/log" 2>&1 || { tail -n 20 "$scratch/log" >&2; return 1; }
+    unpack etcd-server "$tree/root/etcd" && unpack etcd-client "$tree/root/etcd" && unpack "linux-image-cloud-$architecture" "$scratch/kernel" &&
+        kernel=$(dpkg-deb --field "$scratch/apt"/linux-image-cloud-*.deb Depends | cut -d ' ' -f 1) && unpack "$kernel" "$scratch/kernel" &&
+        cp "$scratch"/kernel/boot/vmlinuz-* "$built/kernel" && write_login "$tree" || return 1
     if [ "${#foreign[@]}" -gt 0 ]; then
-        write_installer "$tree" && mkfs.ext4 -q -d "$tree" "$built/disk" 4G >/dev/null && boot "$built" init=/install | tee "$work/log" &&
-            grep -q '^The system is installed' "$work/log" || return 1
+        write_installer "$tree" && mkfs.ext4 -q -d "$tree" "$built/disk" 4G >/dev/null && boot "$built" init=/install | tee "$scratch/log" &&
+            grep -q '^The system is installed' "$scratch/log" || return 1
     else
         run_in_base "$tree" setfiles -F -e /proc /etc/selinux/default/contexts/files/file_contexts / &&
             mkfs.ext4 -q -d "$tree" "$built/disk" 4G >/dev/null || return 1
@@ -113,7 +113,7 @@ build_disk() {
 run_tests() {
     local directory=$1 package
     shift
-    mkdir "$work/input" && cp "$root/packaging/smoke-test.sh" "$@" "$work/input" || return 1
+    mkdir "$scratch/input" && cp "$root/packaging/smoke-test.sh" "$@" "$scratch/input" || return 1
     {
         [ -z "$kernel_options" ] || echo 'sestatus; id -Z; getenforce | grep -qx Enforcing || exit'
         for package; do
@@ -122,11 +122,11 @@ run_tests() {
                 printf 'dpkg -i %q | grep -o "setsebool .*" | sh -x; dpkg --purge etcd-agent-jvm\n' "./${package##*/}"
             printf 'bash smoke-test.sh %q etcd/usr/bin\n' "./${package##*/}"
         done
-    } >"$work/input/run.sh"
-    tar -cf "$work/input.tar" -C "$work/input" . &&
+    } >"$scratch/input/run.sh"
+    tar -cf "$scratch/input.tar" -C "$scratch/input" . &&
         boot "$directory" "$kernel_options systemd.default_timeout_start_sec=300" -snapshot \
-            -drive "file=$work/input.tar,format=raw,if=none,id=input" -device nvme,serial=input,drive=input | tee "$work/console"
-    [ "$(grep -c '^The test passed' "$work/console")" = $# ]
+            -drive "file=$scratch/input.tar,format=raw,if=none,id=input" -device nvme,serial=input,drive=input | tee "$scratch/console"
+    [ "$(grep -c '^The test passed' "$scratch/console")" = $# ]
 }
 
 main() {
@@ -135,8 +135,8 @@ main() {
     { [ $# -ge 2 ] && select_machine "$1"; } || { usage >&2; exit 2; }
     [ "$(id -u)" = 0 ] || die "this needs root"
     require debootstrap mkfs.ext4 "${qemu[0]}"
-    mkdir -p "$cache/machines" && work=$(mktemp -d "$cache/machines/work.XXXXXX") || exit 1
-    trap 'rm -rf --one-file-system "$work"' EXIT
+    mkdir -p "$cache/machines" && scratch=$(mktemp -d "$cache/machines/work.XXXXXX") || exit 1
+    trap 'rm -rf --one-file-system "$scratch"' EXIT
     directory=$cache/machines/$1-$disk_version
     [ -d "$directory" ] || build_disk "$directory" || die "cannot build the machine's disk"
     run_tests "$directory" "${@:2}"
