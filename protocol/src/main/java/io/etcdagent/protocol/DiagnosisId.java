@@ -37,8 +37,8 @@ public enum DiagnosisId implements WireEnum {
     DISK_FAILING(stated("its disk has failed").explainedBy(Changes.DATA_ACCESS)),
     DATABASE_LOCKED(stated("its database file was locked").explainedBy(Changes.DATA_ACCESS)),
     DATABASE_CORRUPT(proven("its database file is damaged")),
-    CORRUPT_AT_START(stated("its data may differ from that of its peers")),
-    SUSPECTED_CORRUPT(stated("its data may differ from that of its peers")),
+    CORRUPT_AT_START(stated("its data may differ from that of its peers").explainedBy(Changes.NONE)),
+    SUSPECTED_CORRUPT(stated("its data may differ from that of its peers").explainedBy(Changes.NONE)),
     DIVERGED(proven("its data differs from the others'")),
 
     // Binary, settings and addresses

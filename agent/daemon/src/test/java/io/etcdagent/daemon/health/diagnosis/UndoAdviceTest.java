@@ -10,6 +10,7 @@ import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Step;
@@ -40,6 +41,25 @@ final class UndoAdviceTest {
                 .steps();
 
         assertEquals(undone, steps.get(0).purpose().startsWith("Undo"), steps::toString);
+    }
+
+    /** No setting makes data differ, and the start after the undoing would serve that data. */
+    @Test
+    void plan_suspectDataBesideChange_neitherUndoesNorStarts() {
+        EvidenceFixture stopped = EvidenceFixture.down(
+                        3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
+                .storedCorruptAlarm();
+        EvidenceFixture rejected = EvidenceFixture.crashLooping(3, 1)
+                .withLog("{\"level\":\"fatal\",\"msg\":\"checkInitialHashKV failed\"}");
+
+        for (EvidenceFixture fixture : List.of(stopped, rejected)) {
+            String steps = NextStep.join(fixture.steps());
+
+            assertEquals(
+                    steps,
+                    NextStep.join(fixture.changed(ConfigItem.setting("quota-backend-bytes"))
+                            .steps()));
+        }
     }
 
     @ParameterizedTest
