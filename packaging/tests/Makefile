@@ -20,7 +20,7 @@ short_cpu := unit-daemon unit simulation
 short_clusters := integration integration-daemon
 
 ci_cpu := shellcheck promtool ruff mypy simulation-ci image-jvm lint image-tools style python unit-ci package-jvm links simulate
-ci_clusters := integration-daemon-ci integration-ci quickstart
+ci_clusters := integration-daemon-ci integration-lists-ci integration-ci quickstart
 # One at a time, because three JVM agents and their clients keep two CPUs busy.
 ci_alone := hosts-jvm remote-jvm
 
@@ -140,7 +140,9 @@ integration: build etcd-3.5
 integration-daemon: build etcd-3.5
 	$(job) java 10 with_etcd 3.5 java_tests '$(daemon)IT'
 integration-ci: build etcd-3.5 promtool
-	$(job) java 10 with_promtool with_etcd 3.5 java_tests '*IT,!$(daemon)' $(only_ci)
+	$(job) java 10 with_promtool with_etcd 3.5 java_tests '*IT,!$(daemon),!HostListGoldenIT,!SeveralHostsIT' $(only_ci)
+integration-lists-ci: build etcd-3.5
+	$(job) java 10 with_etcd 3.5 java_tests HostListGoldenIT,SeveralHostsIT $(only_ci)
 integration-daemon-ci: build etcd-3.5 promtool
 	$(job) java 10 with_promtool with_etcd 3.5 java_tests '$(daemon)IT' $(only_ci)
 golden-long: build etcd-3.5
