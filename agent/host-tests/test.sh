@@ -157,7 +157,6 @@ run_and_verify() {
 # Prints the state of the hosts for debugging.
 print_host_state() {
     local name
-    collect_report && log "    ${report//$'\n'/$'\n    '}"
     [ -e "$hosts_work/screen.status" ] || [ ! -e "$hosts_work/screen" ] || log "    === still running"$'\n'"$(cat "$hosts_work/screen")"
     for name in $(all_hosts); do
         log "    === $name"
@@ -166,6 +165,8 @@ print_host_state() {
         on_host "$name" journalctl --no-pager -o cat -u etcd | grep -m 1 -A 40 '^panic' | cut -c1-240 >&2
         [ "$layout" != kubeadm ] || on_host "$name" sh -c 'tail -n 5 /var/log/pods/kube-system_etcd-*/etcd/*.log' | cut -c1-240 >&2
     done
+    # This comes last, because it waits for a member that is down.
+    collect_report && log "    ${report//$'\n'/$'\n    '}"
 }
 
 # recreate_hosts [COMMAND…]: replaces all hosts, so that a failed scenario does not affect the next one. The command
