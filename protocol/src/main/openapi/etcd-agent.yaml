@@ -1562,6 +1562,7 @@ components:
         - removed
         - initial-cluster-mismatch
         - peer-url-mismatch
+        - settings-unlike-data
         - peer-url-moved
         - bootstrap-peers-unreachable
         - two-clusters

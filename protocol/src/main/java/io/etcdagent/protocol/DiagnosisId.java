@@ -60,6 +60,7 @@ public enum DiagnosisId implements WireEnum {
     REMOVED(proven("its data belongs to a removed member").urgency(14)),
     INITIAL_CLUSTER_MISMATCH(stated("its initial-cluster does not match the member list")),
     PEER_URL_MISMATCH(stated("a peer URL in its settings differs from the member list")),
+    SETTINGS_UNLIKE_DATA(proven("its settings lack the peer URL that its data has")),
     PEER_URL_MOVED(stated("the member list has its former address").explainedBy(Changes.NONE)),
     BOOTSTRAP_PEERS_UNREACHABLE(stated("it finds no cluster that it can join")),
     TWO_CLUSTERS(proven("two clusters accept writes").losesWrites().ofCluster().incident()),

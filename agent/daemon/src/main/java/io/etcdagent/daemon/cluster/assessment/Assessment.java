@@ -24,6 +24,7 @@ import java.util.Optional;
  * @param target the cluster that this host should be in: the successor once it has been observed, or else {@code
  *     cluster}. The membership, the data and the unique writes are relative to it
  * @param member this host's entry in the member list of {@code target}
+ * @param dataLocked whether another process provably has the data open for writing; false unless examined
  * @param start whether etcd may be started with the data that it has
  * @param starting whether a running etcd may only need more time to become ready
  * @param examined whether etcd's data and log were read
@@ -45,6 +46,7 @@ public record Assessment(
         Optional<Member> member,
         Membership membership,
         Data data,
+        boolean dataLocked,
         FirstStart firstStart,
         UniqueWrites uniqueWrites,
         StartVerdict start,

@@ -43,11 +43,7 @@ final class QuorumRows extends Rows {
     }
 
     Plan findCluster() {
-        Plan plan = target.missingInitialPeers().isEmpty()
-                ? Plan.of(RepairAction.JOIN, Steps.join(List.of()).optional())
-                : Plan.manualFix(
-                        bringBack(target.missingInitialPeers(), true),
-                        Steps.join(List.of()).optional());
+        Plan plan = reachCluster();
         if (state.host().rebuildSource().isPresent()) {
             return plan.or(rebuild("Rebuild only if no member is left"));
         }
@@ -55,6 +51,20 @@ final class QuorumRows extends Rows {
                 ? plan
                 : plan.or(
                         startUnit("Only if you intend to create a new cluster").optional());
+    }
+
+    private Plan reachCluster() {
+        Step join = Steps.join(List.of());
+        if (state.failure().equals(Optional.of(DiagnosisId.SETTINGS_UNLIKE_DATA))) {
+            return Plan.manualFix(
+                    Step.here("Give etcd that member's settings back. To see which files it reads", Control.SETTINGS),
+                    Step.here("Then restart it", Control.RESTART).asSequel(),
+                    join.withPurpose("Only if the data is a copy or a leftover, give it up and join a cluster")
+                            .onlyIf(Condition.LOSS_ACCEPTED));
+        }
+        return target.missingInitialPeers().isEmpty()
+                ? Plan.of(RepairAction.JOIN, join.optional())
+                : Plan.manualFix(bringBack(target.missingInitialPeers(), true), join.optional());
     }
 
     /** Returns whether this host has a new address, and its settings give new ones to so many others that none can meet. */

@@ -62,6 +62,7 @@ final class Assessor {
         Data data = assessor.data();
         Membership membership = assessor.membership(data);
         Optional<Match> cause = assessor.cause();
+        boolean locked = evidence.dataLocked().isMet();
         return new Assessment(
                 new Host(
                         evidence.node(),
@@ -74,11 +75,12 @@ final class Assessor {
                 assessor.member(),
                 membership,
                 data,
+                locked,
                 assessor.firstStart,
                 context.uniqueWrites(),
                 StartSafety.judge(
                         context.preflight(),
-                        Optional.of(new Examination(evidence.cluster(), data, context.uniqueWrites()))),
+                        Optional.of(new Examination(evidence.cluster(), data, locked, context.uniqueWrites()))),
                 assessor.process(),
                 evidence.isStarting(),
                 context.intent(),
@@ -335,8 +337,8 @@ final class Assessor {
         }
         boolean severe = match.failure().severity().compareTo(Severity.BLOCKING) <= 0;
         // A stopped member is started even if the agent cannot query the others.
-        boolean measured =
-                match.proven() && (match.failure().severity() == Severity.FATAL || !evidence.isUnitInactive());
+        boolean couldStart = evidence.isUnitInactive() && !evidence.dataLocked().isMet();
+        boolean measured = match.proven() && (match.failure().severity() == Severity.FATAL || !couldStart);
         return severe && (measured || cause().equals(Optional.of(match))) ? Urgency.BLOCKING : Urgency.MINOR;
     }
 }

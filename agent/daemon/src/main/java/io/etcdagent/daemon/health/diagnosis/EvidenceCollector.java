@@ -122,9 +122,14 @@ public record EvidenceCollector(
                 skippedChecks);
     }
 
-    /** Measures again whatever the failures in etcd's log have blamed. */
+    /** Measures again whatever the failures in etcd's log have blamed, and always the locks on its data. */
     private Present readPresent(InvocationLog invocation, LocalMember member, Optional<DiskEvidence> disk) {
         Map<Recheck, ConditionResult> results = new EnumMap<>(Recheck.class);
+        ConditionResult locked = probe.stillHolds(Recheck.LOCKS, member);
+        // An etcd that has started since the observation has the lock itself.
+        boolean mayBeEtcd =
+                locked.isMet() && unit.findState().filter(UnitState::isDown).isEmpty();
+        results.put(Recheck.LOCKS, mayBeEtcd ? Present.UNCHECKED : locked);
         FailureMatcher.findLogMatches(invocation)
                 .forEach(match -> results.computeIfAbsent(
                         match.failure().recheck(), recheck -> probe.stillHolds(recheck, member)));

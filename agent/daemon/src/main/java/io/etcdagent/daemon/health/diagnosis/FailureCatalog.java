@@ -29,6 +29,7 @@ import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.UrlHost;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.Redaction;
+import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.health.advice.FindingSteps;
 import io.etcdagent.daemon.health.diagnosis.Failure.Severity;
@@ -50,6 +51,7 @@ import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.Place;
 import io.etcdagent.protocol.ShellWords;
 import io.etcdagent.protocol.Step;
+import java.net.URI;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -318,10 +320,11 @@ final class FailureCatalog {
                     .logPatterns("db file is flocked by another process, or taking too long")
                     .logPatterns("another etcd process is using \"\" and holds the file lock")
                     .logPatterns("fileutil: file already locked")
-                    .describe("etcd on {member} found its database file locked by another process.")
+                    .provenBy(Evidence::dataLocked, not(Evidence::workInProgress))
+                    .describe("The database file of {member} is locked by another process than its etcd.")
                     .explain("etcd waits for the lock indefinitely.")
                     .nextStep(
-                            "Find the process and stop it",
+                            "Let a defragmentation finish, and stop any other process that has the lock. To find it",
                             evidence -> new Shell("fuser -v " + ShellWords.quote(evidence.databaseFile())))
                     .build("Do not move or delete the file: the lock is released when the process exits."),
             failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
@@ -492,6 +495,11 @@ final class FailureCatalog {
                             .orElse("The member list in etcd's data still has the old peer URL of {member}."))
                     .explain("The members dial only the URLs on that list, and changing it takes a quorum.")
                     .build("Do not wipe a member or use --force-new-cluster by hand: the data is intact."),
+            failure(DiagnosisId.SETTINGS_UNLIKE_DATA, BLOCKING)
+                    .provenBy(Evidence::settingsUnlikeData)
+                    .describe(FailureCatalog::describeSettingsUnlikeData)
+                    .explain("Its peers dial only the URL on the member list.")
+                    .build(DO_NOT_REPLACE_FOR_SETTINGS),
             failure(DiagnosisId.TWO_CLUSTERS, BLOCKING)
                     .provenBy(Evidence::twoClusters)
                     .unless(DiskEvidence::dataFromOtherCluster)
@@ -845,6 +853,18 @@ final class FailureCatalog {
 
     private static boolean isUnitMissing(Evidence evidence) {
         return unitFailure(UnitException.Kind.NOT_FOUND).evaluate(evidence).isMet();
+    }
+
+    private static String describeSettingsUnlikeData(Evidence evidence) {
+        return evidence.findOwnerAtOtherUrl()
+                .map(owner -> {
+                    SourcedValue<List<URI>> urls =
+                            evidence.localConfig().orElseThrow().settings().urls("initial-advertise-peer-urls");
+                    return "etcd's settings do not match its data, which is that of " + owner.label() + " at "
+                            + Member.joinUrls(owner.peerUrls()) + ". It runs with the peer URL "
+                            + Redaction.redactUrls(Member.joinUrls(urls.value())) + " (" + urls.source() + ").";
+                })
+                .orElse("etcd's settings do not match its data.");
     }
 
     private static String describeStop(Evidence evidence) {

@@ -65,6 +65,7 @@ public final class FactTable {
             CLUSTER_REPLACED            hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
             CLUSTER_ROLLED_BACK         hard     hard     hard    -     hard   hard             -           hard     hard  hard     -       -       hard   -
             MEMBER_ROLLED_BACK          hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
+            DATA_LOCKED                 hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
             START_BLOCKED               hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
             STOPPED_FOR_REBUILD         hard     hard     hard    -     hard   hard             -           -        -     -        -       -       hard   -
             SETTINGS_REJECTED           soft     soft     soft    -     note   note             -           soft     soft  soft     -       -       hard   -

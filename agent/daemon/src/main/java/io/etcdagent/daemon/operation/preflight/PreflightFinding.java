@@ -60,6 +60,7 @@ public record PreflightFinding(
         CLUSTER_REPLACED(Severity.UNSAFE),
         CLUSTER_ROLLED_BACK(Severity.UNSAFE),
         MEMBER_ROLLED_BACK(Severity.UNSAFE),
+        DATA_LOCKED(Severity.UNSAFE),
         START_BLOCKED(Severity.UNSAFE),
 
         /** The start inhibitor keeps the old cluster down for a rebuild on another host. The data is untouched. */

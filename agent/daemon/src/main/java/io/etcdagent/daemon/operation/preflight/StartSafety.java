@@ -10,6 +10,8 @@ import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.cluster.view.RemainingQuorum;
 import io.etcdagent.daemon.cluster.view.RemainingQuorum.Answer;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
+import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.Step;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -26,9 +28,10 @@ public final class StartSafety {
      *
      * @param cluster the cluster that this agent knows, in which the member would start
      */
-    public record Examination(ClusterView cluster, Data data, UniqueWrites uniqueWrites) {
+    public record Examination(ClusterView cluster, Data data, boolean dataLocked, UniqueWrites uniqueWrites) {
         public static Examination of(Assessment assessment) {
-            return new Examination(assessment.cluster(), assessment.data(), assessment.uniqueWrites());
+            return new Examination(
+                    assessment.cluster(), assessment.data(), assessment.dataLocked(), assessment.uniqueWrites());
         }
     }
 
@@ -65,6 +68,14 @@ public final class StartSafety {
         ClusterView cluster = examination.cluster();
         // The preflight may have checked against a cluster that has replaced the member's own, so check its own here.
         List<PreflightFinding> hazards = new ArrayList<>(HostPreflight.checkCluster(cluster));
+        if (examination.dataLocked()) {
+            // etcd would wait with the file open. A defragmentation then replaces it, and etcd writes to the deleted
+            // one.
+            hazards.add(new PreflightFinding(
+                    Kind.DATA_LOCKED,
+                    "Another process has locked etcd's data, and may be about to replace the database file.",
+                    List.of(Step.here("Wait until it has ended. To see how to find it", Show.CAUSE))));
+        }
         if (examination.uniqueWrites().level() == UniqueWrites.Level.CERTAIN) {
             // The member could win an election, and erase the cluster's later writes.
             hazards.add(new PreflightFinding(

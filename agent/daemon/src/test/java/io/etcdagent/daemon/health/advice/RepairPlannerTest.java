@@ -455,13 +455,15 @@ public final class RepairPlannerTest {
                         target.find(ClusterFixture.id(1)),
                         world.membership(),
                         world.data(),
+                        false,
                         world.complication() == Complication.FIRST_START && world.data() == Data.ABSENT
                                 ? FirstStart.CONFIRMED
                                 : FirstStart.NO,
                         new UniqueWrites(level, ""),
                         StartSafety.judge(
                                 PreflightReport.PASSED,
-                                Optional.of(new Examination(cluster, world.data(), new UniqueWrites(level, "")))),
+                                Optional.of(
+                                        new Examination(cluster, world.data(), false, new UniqueWrites(level, "")))),
                         world.process(),
                         false,
                         intent,

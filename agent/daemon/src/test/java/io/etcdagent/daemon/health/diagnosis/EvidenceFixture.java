@@ -219,6 +219,10 @@ public final class EvidenceFixture {
         return files(PRESENT, /* corruptAlarm= */ true, /* blank= */ false);
     }
 
+    EvidenceFixture storedData(LocalData data) {
+        return files(data, /* corruptAlarm= */ false, /* blank= */ false);
+    }
+
     /** Gives m1 the files of a start that has ended before the first election. */
     EvidenceFixture blankData(LocalData data) {
         return files(data, /* corruptAlarm= */ false, /* blank= */ true);

@@ -49,6 +49,33 @@ final class RecheckTest {
         assertTrue(cause.details().contains("It still is."), cause::toString);
     }
 
+    /** As during an offline defragmentation, after a stop by hand, a stop by the agent, or a crash. */
+    @Test
+    void diagnose_lockWhileEtcdIsDown_neitherAdvisesNorAllowsStart() {
+        for (EvidenceFixture fixture : List.of(stopped(), stopped().stoppedForMaintenance(), failedWith("unknown"))) {
+            assertTrue(fixture.recheck(Recheck.LOCKS, false).assess().start().safe());
+            fixture.recheck(Recheck.LOCKS, true);
+
+            String steps = NextStep.join(fixture.steps());
+
+            assertTrue(steps.contains("fuser") && !steps.contains("ctl start"), steps);
+            assertFalse(fixture.assess().start().safe());
+        }
+        assertTrue(cause(stopped().recheck(Recheck.LOCKS, true)).is(DiagnosisId.DATABASE_LOCKED));
+    }
+
+    @Test
+    void diagnose_lockInRestartLoop_mayBeEtcdsOwn() {
+        assertFalse(EvidenceFixture.crashLooping(3, 1)
+                .recheck(Recheck.LOCKS, true)
+                .assess()
+                .dataLocked());
+    }
+
+    private static EvidenceFixture stopped() {
+        return EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+    }
+
     @Test
     void diagnose_causeCannotBeChecked_saysSo() {
         Reason cause = cause(failedWith("write /var/lib/etcd/member/wal/0.wal: input/output error"));

@@ -30,7 +30,7 @@ final class StartSafetyTest {
     private static StartVerdict judge(ClusterView cluster, Data data, Level uniqueWrites) {
         return StartSafety.judge(
                 PreflightReport.PASSED,
-                Optional.of(new Examination(cluster, data, new UniqueWrites(uniqueWrites, "Unique writes."))));
+                Optional.of(new Examination(cluster, data, false, new UniqueWrites(uniqueWrites, "Unique writes."))));
     }
 
     @Test

@@ -1,0 +1,74 @@
+package io.etcdagent.daemon.health.diagnosis;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNotEquals;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import io.etcdagent.daemon.cluster.assessment.LocalData;
+import io.etcdagent.daemon.cluster.assessment.RebuildSource;
+import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.testing.ClusterFixture;
+import io.etcdagent.protocol.DiagnosisId;
+import io.etcdagent.protocol.NextStep;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/** Tests an agent that has never seen its cluster, beside an etcd that runs on a member's data. */
+final class LostSettingsTest {
+
+    private static final Optional<DiagnosisId> UNLIKE = Optional.of(DiagnosisId.SETTINGS_UNLIKE_DATA);
+
+    /** The default, another host's, and one with a wrong port. */
+    @ParameterizedTest
+    @ValueSource(strings = {"http://localhost:2380", "https://10.9.9.9:2380", "https://10.0.0.1:2390"})
+    void steps_otherPeerUrl_restoreSettingsBeforeAnyLoss(String url) {
+        EvidenceFixture fixture = runningOnDataOf(3).setting("initial-advertise-peer-urls", url);
+
+        List<NextStep> steps = fixture.steps();
+
+        assertEquals(UNLIKE, fixture.assess().failure());
+        assertTrue(fixture.assess().cause().contains(url), fixture.assess()::cause);
+        assertEquals("systemctl cat etcd.service", steps.get(0).command());
+        assertTrue(NextStep.join(steps).contains("Only if the data is a copy or a leftover"), steps::toString);
+    }
+
+    /** Debian's package leaves a cluster of one, which a new host is meant to give up. */
+    @Test
+    void assess_sameUrlOrClusterOfOne_blamesNoSetting() {
+        assertNotEquals(UNLIKE, runningOnDataOf(3).assess().failure());
+        assertNotEquals(
+                UNLIKE,
+                runningOnDataOf(1)
+                        .setting("initial-advertise-peer-urls", "https://10.9.9.9:2380")
+                        .assess()
+                        .failure());
+    }
+
+    private static EvidenceFixture runningOnDataOf(int size) {
+        List<Member> stored = IntStream.rangeClosed(1, size)
+                .mapToObj(number -> ClusterFixture.member(number, "m" + number, false))
+                .toList();
+        UnitState starting = new UnitState(
+                UnitState.ActiveState.ACTIVATING,
+                "start",
+                Optional.of("run"),
+                Optional.of(EvidenceFixture.NOW),
+                42,
+                ServiceResult.SUCCESS,
+                0,
+                0);
+        return EvidenceFixture.down(3, starting)
+                .cluster(cluster -> cluster.noMemberList().local(Optional.empty()))
+                .storedData(new LocalData(
+                        LocalData.State.PRESENT,
+                        Optional.of(ClusterFixture.CLUSTER_ID),
+                        Optional.of(ClusterFixture.id(1))))
+                .rebuildSource(new RebuildSource(Optional.empty(), 5, stored));
+    }
+}
