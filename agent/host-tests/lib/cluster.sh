@@ -180,3 +180,6 @@ current_leader_host() {
     done
     return 1
 }
+
+# Filters a member's settings.
+without_client_tls() { sed -E '/^ETCD_(TRUSTED_CA_FILE|CERT_FILE|KEY_FILE|CLIENT_CERT_AUTH)=/d; /_CLIENT_URLS=/s/https:/http:/g'; }

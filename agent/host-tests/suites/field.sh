@@ -147,6 +147,57 @@ scenario_field_own_cause_precedes_lost_quorum() {
     ends_incident
 }
 
+# etcdutl takes the same lock, but is done with a small database too soon.
+scenario_field_colleague_defragments_stopped_member() {
+    assert on_host host3 sh -ec 'systemctl stop etcd; systemd-run -q --unit colleague -p Type=notify -p NotifyAccess=all \
+        flock /var/lib/etcd/default/member/snap/db sh -c "systemd-notify --ready; sleep 600"'
+    assert shows_first_screen host3 'The database file of host3 is locked by another process'
+    assert output_lacks 'etcd-agentctl start'
+    assert exits_with 3 ctl host3 start
+    assert output_contains 'Another process has locked'
+    assert on_host host3 systemctl stop colleague
+    assert shows_first_screen host3 'etcd-agentctl start'
+    assert run_printed_step host3
+    ends_incident
+}
+
+scenario_field_settings_were_lost_before_agent_came() {
+    local file
+    file=$(host_root host3)$(settings_file)
+    assert cp "$file" "$hosts_work/settings"
+    assert on_host host3 sh -ec 'systemctl stop etcd etcd-agent; find /var/lib/etcd-agent -mindepth 1 -delete'
+    : >"$file"
+    assert on_host host3 sh -ec 'systemctl start --no-block etcd; systemctl start etcd-agent'
+    assert shows_first_screen host3 "etcd's settings do not match its data, which is that of host3 at https://$(host_address host3):2380"
+    assert run_printed_step host3
+    assert output_contains EnvironmentFile
+    cat "$hosts_work/settings" >"$file"
+    assert shows_first_screen host3 'Then restart it'
+    assert run_printed_step host3 'Then restart it'
+    ends_incident
+}
+
+scenario_field_tls_files_get_other_paths() {
+    local file
+    file=$(settings_file)
+    assert on_host host3 sh -ec "cp -a /etc/ssl/etcd/ssl /etc/ssl/etcd/new; sed -i 's,/etcd/ssl/,/etcd/new/,' $file"
+    assert exits_with 0 ctl host3 restart --yes -- mv /etc/ssl/etcd/ssl /etc/ssl/etcd/old
+    assert on_host host3 sh -ec "mv /etc/ssl/etcd/old /etc/ssl/etcd/ssl; sed -i 's,/etcd/new/,/etcd/ssl/,' $file"
+    assert exits_with 0 ctl host3 restart --yes -- rm -r /etc/ssl/etcd/new
+    ends_incident
+}
+
+scenario_field_rollouts_turn_client_tls_off_and_on() {
+    local name
+    for name in "${cluster_hosts[@]}"; do member_settings "$name" | without_client_tls >"$(host_root "$name")$(settings_file)"; done
+    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0
+    assert for_each_host restart_agent_with
+    assert await_idle_cluster
+    for name in "${cluster_hosts[@]}"; do member_settings "$name" >"$(host_root "$name")$(settings_file)"; done
+    assert exits_with 0 ctl host1 rolling-restart --yes --settle 0
+    ends_incident
+}
+
 # siderolabs/talos#9075. These two run last, because they leave other addresses in the settings.
 scenario_field_all_hosts_have_moved() {
     # The small volume that earlier scenarios have given host3 would not outlast its boot.

@@ -20,6 +20,18 @@ scenario_sole_settings_are_in_unread_file() {
     ends_sole_incident
 }
 
+scenario_sole_restart_turns_tls_off_and_on() {
+    local file
+    file=$(host_root host1)$(settings_file)
+    member_settings host1 | without_client_tls >"$file"
+    assert exits_with 0 ctl host1 restart --allow-outage --yes
+    assert on_host host1 systemctl restart etcd-agent
+    assert await_idle_cluster
+    member_settings host1 >"$file"
+    assert exits_with 0 ctl host1 restart --allow-outage --yes
+    ends_sole_incident
+}
+
 scenario_sole_listens_on_loopback_by_setting() {
     assert restart_sole_member_with ETCD_LISTEN_CLIENT_URLS=https://127.0.0.1:2379 ETCD_ADVERTISE_CLIENT_URLS=https://127.0.0.1:2379
     assert shows_first_screen host1 '(ETCD_LISTEN_CLIENT_URLS in /etc/default/etcd)'

@@ -84,7 +84,7 @@ public final class Agent implements AutoCloseable {
             BootIdSource bootIdSource,
             OperationStore operationStore,
             EtcdConnections connections,
-            Optional<ClientTls> tls,
+            ClientTls tls,
             ExecutorService probeExecutor,
             boolean supervised,
             Supplier<Optional<String>> listenerError) {}
@@ -132,17 +132,17 @@ public final class Agent implements AutoCloseable {
                 store,
                 new PendingRestartCheck(
                         host.unit(), settings::readNextStart, platform::readProcess, config.stateDirectory(), time),
-                config.credentials(),
+                config.credentials(host.tls()),
                 new DamageScan(context, cluster));
         backups = Backups.create(context, cluster, config.backups(), host.backupHooks(), preflight.examiner());
-        ReplacementServices replacement =
-                ReplacementServices.create(context, cluster, host.preflight(), config.credentials(), backups::latest);
+        ReplacementServices replacement = ReplacementServices.create(
+                context, cluster, host.preflight(), config.credentials(host.tls()), backups::latest);
         restore = RestoreServices.create(context, replacement, config.backups().directory(), tool);
 
         List<Path> certificates =
                 config.tlsListener().map(TlsListener.Settings::certificates).orElse(List.of());
-        NodeMonitor node = NodeMonitor.create(
-                context, access, config.tls(), certificates, config.thresholds(), platform.nodeCheckInterval());
+        NodeMonitor node =
+                NodeMonitor.create(context, access, certificates, config.thresholds(), platform.nodeCheckInterval());
         monitors = HealthMonitors.create(
                 context, cluster, preflight, node, config.backups(), store, platform.walReader(), restore.sources());
         diskSpace = DiskSpaceReports.create(context, access, monitors.registry());
@@ -154,7 +154,7 @@ public final class Agent implements AutoCloseable {
                 monitors.assessor(),
                 monitors.diagnoses(),
                 new PeerStreams.Measured(platform.network().tcp(), node::readInactivePeers, time),
-                urls -> EtcdctlCommand.asAgent(urls, config.tls(), config.login()),
+                urls -> EtcdctlCommand.asAgent(urls, host.tls().files(), config.login()),
                 counters.lockListenerFactory(),
                 config.verifyTimeout());
         StorageLimits storage = new StorageLimits(
@@ -189,6 +189,7 @@ public final class Agent implements AutoCloseable {
         // Exiting during an operation would force the next agent process to resume it.
         selfRestart = new SelfRestart(
                 configTracker,
+                settings,
                 host.unit(),
                 cluster::latestView,
                 host.renamed(),

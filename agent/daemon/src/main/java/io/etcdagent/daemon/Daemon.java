@@ -42,7 +42,7 @@ final class Daemon implements AutoCloseable {
     private final Platform platform;
     private final StateDirectory stateDirectory;
     private final ThreadPools threads;
-    private final Optional<ClientTls> tls;
+    private final ClientTls tls;
     private final Agent.Host host;
     private final Time time;
     private final Agent agent;
@@ -78,8 +78,8 @@ final class Daemon implements AutoCloseable {
         stateDirectory = StateDirectory.lock(config.stateDirectory());
         EtcdUnit unit = platform.createUnit(config, stateDirectory);
         threads = new ThreadPools();
-        tls = config.tls().map(files -> new ClientTls(files, time::nanos));
         ConfigTracker configTracker = new ConfigTracker(config, configLoader, time);
+        tls = new ClientTls(configTracker::tlsInUse, time::nanos);
         NodeIdentity identity = new NodeIdentity(
                 NodeIdentity.readHostName(), version, unit.name(), platform.unitKind(config), unit.spelling());
         host = new Agent.Host(
@@ -88,7 +88,7 @@ final class Daemon implements AutoCloseable {
                 unit,
                 platform.createRebootCheck(),
                 platform.createBackupHooks(config, stateDirectory, time),
-                platform.createPreflight(config, platform.sandboxedDirectories()),
+                platform.createPreflight(config, tls::files, platform.sandboxedDirectories()),
                 BootId.read(),
                 platform.createOperationStore(stateDirectory),
                 threads.connect(config, tls, () -> configTracker.current().endpoint()),
@@ -177,7 +177,7 @@ final class Daemon implements AutoCloseable {
 
     private void logConfigProblems() {
         configProblems.get().forEach(problem -> log.warn("{}", problem.describe()));
-        tls.flatMap(ClientTls::error).ifPresent(error -> log.warn("Cannot connect to etcd over TLS: {}", error));
+        tls.error().ifPresent(error -> log.warn("Cannot connect to etcd over TLS: {}", error));
         config.login().flatMap(EtcdLogin::error).ifPresent(error -> log.warn("{}", error));
     }
 

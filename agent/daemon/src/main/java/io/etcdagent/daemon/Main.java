@@ -256,7 +256,7 @@ public final class Main {
             return PreflightReport.PASSED;
         }
         AgentConfig config = report.config().get();
-        return platform.createPreflight(config, List.of())
+        return platform.createPreflight(config, config::tls, List.of())
                 .check(MemberCache.loadView(config.stateDirectory(), platform.time()));
     }
 

@@ -60,6 +60,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -146,13 +147,15 @@ public class Platform {
     /**
      * Creates the preflight check for etcd's next start.
      *
+     * @param tls returns the agent's own TLS files
      * @param sandboxedPaths the directories that the sandbox may hide from this process
      */
-    protected Preflight createPreflight(AgentConfig config, List<Path> sandboxedPaths) {
+    protected Preflight createPreflight(
+            AgentConfig config, Supplier<Optional<TlsFiles>> tls, List<Path> sandboxedPaths) {
         return new HostPreflight(
                 () -> readNextStart(config.deployment()),
                 config.stateDirectory(),
-                config.tls().map(TlsFiles::ca),
+                () -> tls.get().map(TlsFiles::ca),
                 sandboxedPaths,
                 processLauncher(),
                 walReader,
@@ -203,8 +206,8 @@ public class Platform {
             return Optional.empty();
         }
         try (ThreadPools threads = new ThreadPools();
-                EtcdConnections connections = threads.connect(
-                        config, config.tls().map(files -> new ClientTls(files, time()::nanos)), config::endpoint)) {
+                EtcdConnections connections =
+                        threads.connect(config, new ClientTls(config::tls, time()::nanos), config::endpoint)) {
             connections.get(config.endpoint()).get(config.keys().disruption(), CONNECT_TIMEOUT);
             return Optional.empty();
         } catch (EtcdException e) {

@@ -10,7 +10,6 @@ import io.netty.channel.MultiThreadIoEventLoopGroup;
 import io.netty.channel.epoll.EpollIoHandler;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.net.URI;
-import java.util.Optional;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.SynchronousQueue;
 import java.util.concurrent.ThreadPoolExecutor;
@@ -52,8 +51,8 @@ final class ThreadPools implements AutoCloseable {
     }
 
     /** Creates the connections to etcd, which run on these threads. */
-    EtcdConnections connect(AgentConfig config, Optional<ClientTls> tls, Supplier<URI> localEndpoint) {
-        return new GrpcConnections(eventLoop, probeExecutor, tls, config.credentials(), localEndpoint);
+    EtcdConnections connect(AgentConfig config, ClientTls tls, Supplier<URI> localEndpoint) {
+        return new GrpcConnections(eventLoop, probeExecutor, tls, config.credentials(tls), localEndpoint);
     }
 
     @Override

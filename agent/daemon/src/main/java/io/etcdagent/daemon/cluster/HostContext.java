@@ -29,7 +29,7 @@ public record HostContext(
         SettingsSource settings,
         BootIdSource bootIdSource,
         EtcdConnections connections,
-        Optional<ClientTls> tls,
+        ClientTls tls,
         Network network,
         ProcessLauncher launcher,
         ExecutorService probeExecutor,

@@ -7,6 +7,7 @@ import io.etcdagent.daemon.etcd.grpc.Credentials;
 import io.etcdagent.daemon.etcd.grpc.EtcdLogin;
 import io.etcdagent.daemon.etcd.settings.Deployment;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.health.resources.Check;
 import java.net.InetSocketAddress;
@@ -46,7 +47,7 @@ public record AgentConfig(
         Map<Check, Double> thresholds,
         Optional<LocalMember> member) {
     /** Returns the agent's identity in etcd. */
-    public Credentials credentials() {
-        return new Credentials(login, tls.flatMap(TlsFiles::cert), keys.prefix());
+    public Credentials credentials(ClientTls clientTls) {
+        return new Credentials(login, clientTls::certificate, keys.prefix());
     }
 }

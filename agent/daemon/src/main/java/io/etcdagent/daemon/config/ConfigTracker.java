@@ -5,8 +5,10 @@ import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.host.time.Deadline;
 import io.etcdagent.daemon.host.time.Time;
+import java.net.URI;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -34,11 +36,13 @@ public final class ConfigTracker {
     private final Time time;
 
     private volatile AgentConfig current;
+    private volatile Optional<TlsFiles> tlsInUse;
 
     // Guarded by this.
     private long lastPid = NO_CHECK_YET;
     private boolean readFromProcess;
     private Deadline nextDiscovery;
+    private Deadline nextTlsLookup;
 
     /**
      * Creates a tracker.
@@ -50,7 +54,9 @@ public final class ConfigTracker {
         this.loader = loader;
         this.time = time;
         this.current = initial;
+        this.tlsInUse = initial.tls();
         this.nextDiscovery = time.after(Duration.ZERO);
+        this.nextTlsLookup = nextDiscovery;
     }
 
     /** Returns the configuration with which the agent has started. */
@@ -95,9 +101,31 @@ public final class ConfigTracker {
                 && (result.running() || result.problems().stream().noneMatch(ConfigProblem::blocking));
     }
 
-    /** Returns whether the agent needs different client TLS files than at startup. */
-    public boolean hasTlsChanged() {
-        return !current.tls().equals(initial.tls());
+    /** Returns the TLS files with which the agent connects to etcd. Does not block. */
+    public Optional<TlsFiles> tlsInUse() {
+        return tlsInUse;
+    }
+
+    /**
+     * Switches to the TLS files of the latest configuration. While a rollout turns TLS on or off, a member without it has
+     * peers with it, and takes the files of its next start or of its previous one.
+     *
+     * @param clientUrls those of all members
+     * @param ofNextStart may call systemctl
+     */
+    public synchronized void adoptTls(List<URI> clientUrls, Supplier<Optional<TlsFiles>> ofNextStart) {
+        Optional<TlsFiles> files = current.tls();
+        if (files.isEmpty() && clientUrls.stream().anyMatch(url -> "https".equals(url.getScheme()))) {
+            if (!nextTlsLookup.isExpired()) {
+                return;
+            }
+            nextTlsLookup = time.after(DISCOVERY_INTERVAL);
+            files = ofNextStart.get().or(() -> tlsInUse);
+        }
+        if (!files.equals(tlsInUse)) {
+            log.info("etcd is now configured with different TLS files");
+            tlsInUse = files;
+        }
     }
 
     /**

@@ -1,11 +1,15 @@
 package io.etcdagent.daemon.config;
 
 import io.etcdagent.daemon.cluster.view.ClusterView;
+import io.etcdagent.daemon.etcd.settings.SettingsSource;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.OperationKind;
+import java.net.URI;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.BooleanSupplier;
@@ -15,8 +19,9 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /**
- * Decides when the agent must exit so that systemd restarts it. The host name, the TLS context and the components that
- * replace the member's data are set up only at startup. The agent never restarts during an operation. Thread-safe.
+ * Follows etcd's settings, and decides when that takes an exit, after which systemd restarts the agent. The host name and
+ * the components that replace the member's data are set up only at startup. The agent never restarts during an operation.
+ * Thread-safe.
  */
 public final class SelfRestart {
 
@@ -26,6 +31,7 @@ public final class SelfRestart {
     private static final Logger log = LoggerFactory.getLogger(SelfRestart.class);
 
     private final ConfigTracker config;
+    private final SettingsSource settings;
     private final EtcdUnit unit;
     private final Supplier<ClusterView> latestView;
     private final BooleanSupplier hostRenamed;
@@ -40,11 +46,13 @@ public final class SelfRestart {
      */
     public SelfRestart(
             ConfigTracker config,
+            SettingsSource settings,
             EtcdUnit unit,
             Supplier<ClusterView> latestView,
             BooleanSupplier hostRenamed,
             BooleanSupplier canRestart) {
         this.config = config;
+        this.settings = settings;
         this.unit = unit;
         this.latestView = latestView;
         this.hostRenamed = hostRenamed;
@@ -56,7 +64,7 @@ public final class SelfRestart {
         updateConfig(state, onDemand);
         // Files that no etcd runs with are untried, so they replace only those with which the agent is shut out.
         if (state.mainPid() != 0 || latestView.get().isMajorityFailingTls()) {
-            checkConnectionSettings();
+            adoptTls();
         }
         if (hostRenamed.getAsBoolean()) {
             request("The host has a new name.");
@@ -67,10 +75,19 @@ public final class SelfRestart {
         config.update(state.mainPid(), latestView.get().localStatus().isPresent(), onDemand);
     }
 
-    /** Requests a restart if the agent can no longer connect to a running etcd with its TLS files. */
-    private void checkConnectionSettings() {
-        if (config.hasTlsChanged()) {
-            request("etcd is now configured with different TLS files.");
+    private void adoptTls() {
+        List<URI> clientUrls = latestView.get().allMembers().stream()
+                .flatMap(member -> member.clientUrls().stream())
+                .toList();
+        config.adoptTls(clientUrls, this::readNextTls);
+    }
+
+    private Optional<TlsFiles> readNextTls() {
+        try {
+            return settings.readNextStart().readClientFiles();
+        } catch (UnitException e) {
+            log.debug("Cannot read the next start of {}: {}", unit.name(), e.getMessage());
+            return Optional.empty();
         }
     }
 
@@ -89,9 +106,8 @@ public final class SelfRestart {
         boolean movesData = kind.changesLocalMember() || kind.isPartOfRebuild();
         if (movesData && config.hasMemberChanged()) {
             request("etcd's settings changed after the agent started.");
-        } else {
-            checkConnectionSettings();
         }
+        adoptTls();
         return pendingReason();
     }
 

@@ -23,7 +23,7 @@ import java.util.stream.Stream;
  */
 record AgentProblems(
         LocalIdentity identity,
-        Optional<ClientTls> tls,
+        ClientTls tls,
         Supplier<Optional<String>> listenerError,
         InvalidValueScanner invalidValues,
         RollbackDetector rollbacks) {
@@ -31,7 +31,7 @@ record AgentProblems(
     /** Returns each problem with its remedy. Does not block. */
     List<Notice> find(ClusterView view, Spelling spelling) {
         Stream<Notice> setup = Stream.of(
-                        tls.flatMap(ClientTls::error).map(error -> "Cannot load the TLS files: " + error),
+                        tls.error().map(error -> "Cannot load the TLS files: " + error),
                         listenerError.get(),
                         identity.findOutdatedPeerUrl(view).map(PeerUrlChange::describe))
                 .flatMap(Optional::stream)

@@ -50,9 +50,7 @@ public final class PreflightServices {
         this.store = store;
         this.pendingRestart = pendingRestart;
         walCheck = new WalCheck(host.settings()::current, host.time());
-        LoginCheck login = new LoginCheck(
-                host.connections(),
-                credentials.login().isPresent() || credentials.certificate().isPresent());
+        LoginCheck login = new LoginCheck(host.connections(), credentials::hasIdentity);
         monitor = new PreflightMonitor(
                 this::rememberVolumes,
                 () -> checkForReport(cluster.latestView()).with(login.check(cluster.latestView())),

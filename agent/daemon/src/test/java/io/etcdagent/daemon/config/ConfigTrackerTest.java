@@ -6,8 +6,10 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.EtcdDiscovery.DiscoveryResult;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.testing.FakeTime;
 import java.net.URI;
+import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -55,7 +57,7 @@ class ConfigTrackerTest {
 
         assertEquals(OLD_ENDPOINT, update(PID, true));
         assertEquals(NEW_ENDPOINT, update(PID + 1, false));
-        assertFalse(tracker.hasTlsChanged() || tracker.hasMemberChanged());
+        assertFalse(tracker.hasMemberChanged());
     }
 
     @Test
@@ -90,11 +92,32 @@ class ConfigTrackerTest {
     }
 
     @Test
-    void hasTlsChanged_tlsEnabled_returnsTrue() {
-        discoveryResult =
-                DiscoveryFixture.runningMember("https://10.0.0.1:2379", Optional.of("/ca.pem"), Optional.empty());
+    void adoptTls_turnedOnAndOff_keepsFilesUntilNoMemberNeedsThem() {
+        URI secure = URI.create("https://10.0.0.1:2379");
+        discoveryResult = DiscoveryFixture.runningMember(secure.toString(), Optional.of("/ca.pem"), Optional.empty());
         update(PID + 1, false);
+        assertTrue(tracker.tlsInUse().isEmpty());
 
-        assertTrue(tracker.hasTlsChanged());
+        tracker.adoptTls(List.of(OLD_ENDPOINT), Optional::empty);
+        assertEquals("/ca.pem", tracker.tlsInUse().orElseThrow().ca().toString());
+
+        discoveryResult = running(OLD_ENDPOINT);
+        update(PID + 2, false);
+        tracker.adoptTls(List.of(OLD_ENDPOINT, secure), Optional::empty);
+        assertTrue(tracker.tlsInUse().isPresent());
+
+        tracker.adoptTls(List.of(OLD_ENDPOINT, NEW_ENDPOINT), Optional::empty);
+        assertTrue(tracker.tlsInUse().isEmpty());
+    }
+
+    @Test
+    void adoptTls_nextStartHasFiles_takesThemOnlyForPeerWithTls() {
+        Optional<TlsFiles> next = Optional.of(new TlsFiles(Path.of("/ca.pem"), Optional.empty(), Optional.empty()));
+
+        tracker.adoptTls(List.of(OLD_ENDPOINT), () -> next);
+        assertTrue(tracker.tlsInUse().isEmpty());
+
+        tracker.adoptTls(List.of(OLD_ENDPOINT, URI.create("https://10.0.0.2:2379")), () -> next);
+        assertEquals(next, tracker.tlsInUse());
     }
 }

@@ -34,34 +34,38 @@ public final class TestConnections implements EtcdConnections {
     private final GrpcConnections connections;
     private URI localEndpoint = URI.create("http://local.invalid:2379");
 
-    private TestConnections(Optional<ClientTls> tls, Optional<EtcdLogin> login, Optional<Path> certificate) {
+    private TestConnections(ClientTls tls, Optional<EtcdLogin> login, Optional<Path> certificate) {
         connections = new GrpcConnections(
-                eventLoops, executor, tls, new Credentials(login, certificate, "/etcd-agent"), () -> localEndpoint);
+                eventLoops,
+                executor,
+                tls,
+                new Credentials(login, () -> certificate, "/etcd-agent"),
+                () -> localEndpoint);
     }
 
     public static TestConnections plain() {
-        return new TestConnections(Optional.empty(), Optional.empty(), Optional.empty());
+        return new TestConnections(ClientTls.NONE, Optional.empty(), Optional.empty());
     }
 
     /** Returns plaintext connections that authenticate as an etcd user. */
     public static TestConnections plain(EtcdLogin login) {
-        return new TestConnections(Optional.empty(), Optional.of(login), Optional.empty());
+        return new TestConnections(ClientTls.NONE, Optional.of(login), Optional.empty());
     }
 
     /** Returns TLS connections that reload the files on every connect. */
     public static TestConnections tls(TlsFiles files) {
-        return tls(new ClientTls(files, System::nanoTime), files.cert());
+        return tls(new ClientTls(() -> Optional.of(files), System::nanoTime), files.cert());
     }
 
     /** Returns TLS connections that authenticate as an etcd user. */
     public static TestConnections tls(TlsFiles files, EtcdLogin login) {
         return new TestConnections(
-                Optional.of(new ClientTls(files, System::nanoTime)), Optional.of(login), files.cert());
+                new ClientTls(() -> Optional.of(files), System::nanoTime), Optional.of(login), files.cert());
     }
 
     /** Returns TLS connections that use the given TLS state, which the test can inspect. */
     public static TestConnections tls(ClientTls tls, Optional<Path> certificate) {
-        return new TestConnections(Optional.of(tls), Optional.empty(), certificate);
+        return new TestConnections(tls, Optional.empty(), certificate);
     }
 
     /** Returns TLS connections with a new client certificate from the cluster's CA. */

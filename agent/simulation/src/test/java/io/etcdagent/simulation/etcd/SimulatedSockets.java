@@ -63,7 +63,7 @@ public final class SimulatedSockets extends Network {
     }
 
     @Override
-    public EtcdHttp newHttpClient(Optional<ClientTls> tls, LongSupplier nanoClock) {
+    public EtcdHttp newHttpClient(ClientTls tls, LongSupplier nanoClock) {
         return new EtcdHttp(tls, nanoClock) {
             @Override
             public List<String> readMetrics(URI endpoint, Pattern sample, Duration timeout) throws IOException {

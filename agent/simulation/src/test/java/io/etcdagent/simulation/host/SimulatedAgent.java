@@ -17,6 +17,7 @@ import io.etcdagent.daemon.cluster.view.NodeIdentity;
 import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.operation.engine.Operations;
 import io.etcdagent.daemon.rollout.Rollouts;
 import io.etcdagent.simulation.kernel.SimulatedTime;
@@ -54,7 +55,7 @@ public final class SimulatedAgent {
                 host::bootId,
                 host.checkpoints(),
                 connections,
-                Optional.empty(),
+                ClientTls.NONE,
                 time.executor(),
                 /* supervised= */ true,
                 Optional::empty);

@@ -166,7 +166,7 @@ public final class SimulatedPlatform extends Platform {
 
     /** Returns the production preflight. The simulated sandbox hides no directories. */
     Preflight createPreflight(AgentConfig config) {
-        return createPreflight(config, List.of());
+        return createPreflight(config, config::tls, List.of());
     }
 
     @Override

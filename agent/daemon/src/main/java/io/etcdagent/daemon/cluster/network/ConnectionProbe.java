@@ -127,7 +127,7 @@ public final class ConnectionProbe {
     }
 
     private final EtcdConnections connections;
-    private final Optional<ClientTls> clientTls;
+    private final ClientTls clientTls;
     private final PeerDialer dialer;
     private final TcpStatistics tcp;
     private final ExecutorService executor;
@@ -150,7 +150,7 @@ public final class ConnectionProbe {
      */
     public ConnectionProbe(
             EtcdConnections connections,
-            Optional<ClientTls> clientTls,
+            ClientTls clientTls,
             PeerDialer dialer,
             TcpStatistics tcp,
             ExecutorService executor,
@@ -445,7 +445,7 @@ public final class ConnectionProbe {
                 Optional.empty(),
                 failure.map(e -> "new connections fail: " + e.getMessage()).or(observation::statusFailure),
                 Liveness.ALIVE,
-                tlsFailure.map(cause -> clientTls.map(tls -> tls.refine(cause)).orElse(cause)),
+                tlsFailure.map(clientTls::refine),
                 tlsFailure.isPresent());
     }
 }

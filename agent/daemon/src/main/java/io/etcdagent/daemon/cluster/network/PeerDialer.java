@@ -12,7 +12,6 @@ import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.etcd.tls.TlsFailure;
-import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.host.time.Time;
 import java.net.URI;
 import java.time.Duration;
@@ -24,7 +23,6 @@ import java.util.Optional;
 import java.util.function.Supplier;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import org.jspecify.annotations.Nullable;
 
 /**
  * Connects to a peer port as the local etcd would: name resolution, TCP, a full TLS handshake with etcd's peer
@@ -45,13 +43,11 @@ public final class PeerDialer {
 
     private static final Pattern PEER_TIME = Pattern.compile("\"Now\":\"([^\"]{20,40})\"");
 
-    private record Client(Optional<TlsFiles> files, Optional<ClientTls> tls, EtcdHttp http) {}
-
     private final Supplier<Optional<LocalMember>> settings;
     private final Network network;
     private final Time time;
-
-    private @Nullable Client client;
+    private final ClientTls tls;
+    private final EtcdHttp http;
 
     /**
      * Creates a dialer without performing any I/O.
@@ -62,20 +58,13 @@ public final class PeerDialer {
         this.settings = settings;
         this.network = network;
         this.time = time;
-    }
-
-    private synchronized Client client() {
-        Optional<TlsFiles> files = settings.get().flatMap(LocalMember::peerClientFiles);
-        if (client == null || !client.files().equals(files)) {
-            Optional<ClientTls> tls = files.map(paths -> new ClientTls(paths, time::nanos));
-            client = new Client(files, tls, network.newHttpClient(tls, time::nanos));
-        }
-        return client;
+        this.tls = new ClientTls(() -> settings.get().flatMap(LocalMember::peerClientFiles), time::nanos);
+        this.http = network.newHttpClient(tls, time::nanos);
     }
 
     /** Returns a counter that changes with the contents of the peer TLS files. */
     long generation() {
-        return client().tls().map(ClientTls::generation).orElse(0L);
+        return tls.generation();
     }
 
     /**
@@ -116,7 +105,7 @@ public final class PeerDialer {
             Instant before = time.now();
             // Only a peer port serves this path. With TLS 1.3, a rejected client certificate is reported only after the
             // handshake.
-            EtcdHttp.ProbeResponse response = client().http().probe(url, "/raft/probing", padding, TIMEOUT);
+            EtcdHttp.ProbeResponse response = http.probe(url, "/raft/probing", padding, TIMEOUT);
             if (response.status() == 400 || response.status() == 404) {
                 return Optional.of(
                         Finding.ofConnection(Symptom.NOT_A_PEER_PORT, local, peer, url, /* client= */ false));
@@ -175,8 +164,7 @@ public final class PeerDialer {
 
     private Optional<Symptom> classifyTls(EtcdHttp.ProbeException error) {
         // Without etcd's own files, as with peer-auto-tls, a handshake says nothing about etcd's.
-        ClientTls tls = client().tls().filter(files -> files.error().isEmpty()).orElse(null);
-        if (tls == null) {
+        if (tls.files().isEmpty() || tls.error().isPresent()) {
             return TlsFailure.of(error).filter(TlsFailure.NOT_TLS::equals).map(Symptom::of);
         }
         Optional<TlsFailure> failure = TlsFailure.of(error);

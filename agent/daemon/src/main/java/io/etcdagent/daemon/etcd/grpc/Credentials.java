@@ -5,16 +5,17 @@ import io.etcdagent.daemon.host.certificates.CertificateNames;
 import io.etcdagent.protocol.tls.TlsFilesException;
 import java.nio.file.Path;
 import java.util.Optional;
+import java.util.function.Supplier;
 
 /**
  * The agent's identity when etcd authentication is enabled. etcd uses the logged-in user or, if it requires client
  * certificates, the certificate's common name.
  *
  * @param login the user and password, if configured
- * @param certificate the client certificate, if configured
+ * @param certificate returns the client certificate, if configured
  * @param prefix the key prefix of the agent
  */
-public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate, String prefix) {
+public record Credentials(Optional<EtcdLogin> login, Supplier<Optional<Path>> certificate, String prefix) {
 
     private static final String DEFAULT_USER = "etcd-agent";
 
@@ -73,9 +74,14 @@ public record Credentials(Optional<EtcdLogin> login, Optional<Path> certificate,
         return "'etcdctl user grant-role " + user + " root'";
     }
 
+    /** Returns whether the agent has a login or a certificate. */
+    public boolean hasIdentity() {
+        return login.isPresent() || certificate.get().isPresent();
+    }
+
     /** Returns the name of the agent's user in etcd, or empty if it has neither a login nor a certificate. */
     public Optional<String> user() {
-        return login.map(EtcdLogin::user).or(() -> certificate.flatMap(Credentials::commonName));
+        return login.map(EtcdLogin::user).or(() -> certificate.get().flatMap(Credentials::commonName));
     }
 
     private static Optional<String> commonName(Path file) {

@@ -53,7 +53,7 @@ public final class GrpcConnections implements EtcdConnections {
 
     private final EventLoopGroup eventLoops;
     private final Executor executor;
-    private final Optional<ClientTls> tls;
+    private final ClientTls tls;
     private final Credentials credentials;
     private final Supplier<URI> localEndpoint;
     private final Set<EtcdChannel> loginChannels = ConcurrentHashMap.newKeySet();
@@ -73,7 +73,7 @@ public final class GrpcConnections implements EtcdConnections {
     public GrpcConnections(
             EventLoopGroup eventLoops,
             Executor executor,
-            Optional<ClientTls> tls,
+            ClientTls tls,
             Credentials credentials,
             Supplier<URI> localEndpoint) {
         this.eventLoops = eventLoops;
@@ -101,9 +101,9 @@ public final class GrpcConnections implements EtcdConnections {
     public void checkNewConnection(URI endpoint, int padding, Duration timeout) throws EtcdException {
         EtcdChannel channel = new EtcdChannel(() -> createChannel(endpoint), () -> 0L);
         // Skip the login, because password hashing is expensive for etcd. A permission error also proves connectivity.
-        Credentials anonymous = new Credentials(Optional.empty(), Optional.empty(), credentials.prefix());
+        Credentials anonymous = new Credentials(Optional.empty(), Optional::empty, credentials.prefix());
         try {
-            new GrpcEtcdConnection(endpoint, channel, anonymous, false, loginChannels).ping(padding, timeout);
+            new GrpcEtcdConnection(endpoint, channel, anonymous, () -> false, loginChannels).ping(padding, timeout);
         } catch (EtcdException e) {
             if (e.kind() == EtcdException.Kind.UNREACHABLE || e.kind() == EtcdException.Kind.TIMEOUT) {
                 throw e;
@@ -130,13 +130,11 @@ public final class GrpcConnections implements EtcdConnections {
     }
 
     private GrpcEtcdConnection createConnection(URI endpoint) {
-        EtcdChannel channel = new EtcdChannel(
-                () -> createChannel(endpoint),
-                () -> tls.map(ClientTls::generation).orElse(0L));
+        EtcdChannel channel = new EtcdChannel(() -> createChannel(endpoint), tls::generation);
         if (closed) {
             channel.close();
         }
-        return new GrpcEtcdConnection(endpoint, channel, credentials, canSendPassword(endpoint), loginChannels);
+        return new GrpcEtcdConnection(endpoint, channel, credentials, () -> canSendPassword(endpoint), loginChannels);
     }
 
     /**
@@ -145,7 +143,7 @@ public final class GrpcConnections implements EtcdConnections {
      * endpoint is exempt because root configured it. If the agent does not use TLS, plaintext is the only option.
      */
     private boolean canSendPassword(URI endpoint) {
-        return tls.isEmpty() || "https".equals(endpoint.getScheme()) || endpoint.equals(localEndpoint.get());
+        return tls.files().isEmpty() || "https".equals(endpoint.getScheme()) || endpoint.equals(localEndpoint.get());
     }
 
     /**
@@ -159,12 +157,7 @@ public final class GrpcConnections implements EtcdConnections {
         }
         return switch (String.valueOf(endpoint.getScheme())) {
             case "http" -> builder(endpoint).usePlaintext().build();
-            case "https" ->
-                builder(endpoint)
-                        .sslContext(tls.orElseThrow(
-                                        () -> new IllegalArgumentException("no certificate authority is configured"))
-                                .context())
-                        .build();
+            case "https" -> builder(endpoint).sslContext(tls.context()).build();
             default -> throw new IllegalArgumentException("unsupported URL scheme: expected http or https");
         };
     }

@@ -66,6 +66,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CancellationException;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.jspecify.annotations.Nullable;
 
@@ -114,7 +115,7 @@ final class GrpcEtcdConnection implements EtcdConnection {
             URI endpoint,
             EtcdChannel channel,
             Credentials credentials,
-            boolean canSendPassword,
+            BooleanSupplier canSendPassword,
             Set<EtcdChannel> loginChannels) {
         this.endpoint = endpoint;
         this.channel = channel;

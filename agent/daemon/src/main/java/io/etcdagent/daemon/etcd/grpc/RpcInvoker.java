@@ -28,6 +28,7 @@ import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.BooleanSupplier;
 import org.jspecify.annotations.Nullable;
 
 /**
@@ -63,8 +64,8 @@ final class RpcInvoker {
     private final Set<EtcdChannel> loginChannels;
 
     private final Optional<EtcdLogin> login;
-    private final boolean canSendPassword;
-    private final boolean hasCertificate;
+    private final BooleanSupplier canSendPassword;
+    private final BooleanSupplier hasCertificate;
     private final GrpcErrorMapper errors;
     private final ReentrantLock loginLock = new ReentrantLock();
 
@@ -80,10 +81,10 @@ final class RpcInvoker {
             URI endpoint,
             EtcdChannel channel,
             Credentials credentials,
-            boolean canSendPassword,
+            BooleanSupplier canSendPassword,
             Set<EtcdChannel> loginChannels) {
         this.canSendPassword = canSendPassword;
-        this.hasCertificate = credentials.certificate().isPresent() && "https".equals(endpoint.getScheme());
+        this.hasCertificate = () -> credentials.certificate().get().isPresent() && "https".equals(endpoint.getScheme());
         this.loginChannels = loginChannels;
         this.channel = channel;
         this.login = credentials.login();
@@ -157,7 +158,7 @@ final class RpcInvoker {
     }
 
     private boolean needsPlaceholder() {
-        return login.isPresent() && hasCertificate && placeholderBackoff.isExpired();
+        return login.isPresent() && hasCertificate.getAsBoolean() && placeholderBackoff.isExpired();
     }
 
     /** A blocking operation, typically reading the next message of a stream. */
@@ -249,7 +250,7 @@ final class RpcInvoker {
      */
     private @Nullable String logIn(Deadline deadline) throws EtcdException {
         EtcdLogin user = login.orElseThrow();
-        if (!canSendPassword) {
+        if (!canSendPassword.getAsBoolean()) {
             throw EtcdException.permissionDenied(
                     "cannot log in to etcd: the password is not sent without TLS (" + errors.endpoint() + ")",
                     "Advertise an https:// client URL on that member",

@@ -21,7 +21,6 @@ import java.net.URI;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
@@ -48,7 +47,7 @@ public class EtcdHttp {
 
     private static final Pattern STATUS_LINE = Pattern.compile("HTTP/1\\.\\d ([1-5]\\d\\d)\\b");
 
-    private final Optional<ClientTls> tls;
+    private final ClientTls tls;
     private final LongSupplier nanoClock;
 
     private interface ResponseReader<T> {
@@ -93,7 +92,7 @@ public class EtcdHttp {
      *
      * @param tls the TLS configuration for {@code https} endpoints
      */
-    public EtcdHttp(Optional<ClientTls> tls, LongSupplier nanoClock) {
+    public EtcdHttp(ClientTls tls, LongSupplier nanoClock) {
         this.tls = tls;
         this.nanoClock = nanoClock;
     }
@@ -242,10 +241,7 @@ public class EtcdHttp {
 
     /** Wraps the socket in TLS, with the same certificates, cipher suites and host name verification as for gRPC. */
     private Socket wrapWithTls(Socket plainSocket, String host, int port, boolean requireCa) throws IOException {
-        if (tls.isEmpty() && requireCa) {
-            throw new IOException("no certificate authority is configured");
-        }
-        if (tls.isEmpty()) {
+        if (tls.files().isEmpty() && !requireCa) {
             // etcd would log a connection that ends without a handshake.
             SslContext unverified = SslContextBuilder.forClient()
                     .sslProvider(SslProvider.JDK)
@@ -258,7 +254,7 @@ public class EtcdHttp {
         }
         SslContext context;
         try {
-            context = tls.get().context();
+            context = tls.context();
         } catch (IllegalArgumentException e) {
             throw new IOException(e.getMessage(), e);
         }

@@ -39,7 +39,7 @@ public class Network {
      *
      * @param tls the TLS configuration for {@code https} endpoints
      */
-    public EtcdHttp newHttpClient(Optional<ClientTls> tls, LongSupplier nanoClock) {
+    public EtcdHttp newHttpClient(ClientTls tls, LongSupplier nanoClock) {
         return new EtcdHttp(tls, nanoClock);
     }
 

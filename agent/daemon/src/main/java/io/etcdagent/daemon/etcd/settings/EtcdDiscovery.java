@@ -2,7 +2,6 @@ package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
 import io.etcdagent.daemon.etcd.settings.SettingsFiles.Gap;
-import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.host.files.ReadAccess;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
 import io.etcdagent.daemon.host.systemd.EnvironmentFile;
@@ -325,13 +324,7 @@ public final class EtcdDiscovery {
             EtcdCommand effectiveCommand,
             Optional<String> user,
             List<ConfigProblem> fileProblems) {
-        EtcdSettings effectiveSettings = runningSettings.orElse(nextSettings);
-        Map<Path, CertificateFile> certificates = new HashMap<>();
-        Stream.of("cert-file", "client-cert-file")
-                .flatMap(name -> effectiveSettings.path(name).stream())
-                .map(SourcedValue::value)
-                .forEach(file -> certificates.put(file, CertificateFile.read(file)));
-        LocalMember member = LocalMember.of(effectiveSettings, effectiveCommand, certificates);
+        LocalMember member = LocalMember.read(runningSettings.orElse(nextSettings), effectiveCommand);
         List<ConfigProblem> problems = new ArrayList<>(fileProblems);
         problems.addAll(ConfigWarnings.checkNextStart(unit, nextCommand, nextSettings, runningSettings));
         problems.addAll(ConfigWarnings.checkMember(unit, member));

@@ -9,6 +9,7 @@ import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import java.net.URI;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -47,6 +48,16 @@ public record LocalMember(
             Set.of("", "default", "stdout", "stderr", "systemd/journal", "/dev/stdout", "/dev/stderr", "/dev/null");
 
     private record KeyPairFiles(SourcedValue<Path> certificate, SourcedValue<Path> key) {}
+
+    /** Like {@link #of}, but reads the certificates itself. */
+    static LocalMember read(EtcdSettings settings, EtcdCommand command) {
+        Map<Path, CertificateFile> certificates = new HashMap<>();
+        Stream.of("cert-file", "client-cert-file")
+                .flatMap(name -> settings.path(name).stream())
+                .map(SourcedValue::value)
+                .forEach(file -> certificates.put(file, CertificateFile.read(file)));
+        return of(settings, command, certificates);
+    }
 
     /**
      * Derives the connection parameters from etcd's settings, without connecting.

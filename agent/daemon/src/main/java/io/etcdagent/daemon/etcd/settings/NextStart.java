@@ -1,6 +1,7 @@
 package io.etcdagent.daemon.etcd.settings;
 
 import io.etcdagent.daemon.etcd.settings.ConfigWarnings.ConfigProblem;
+import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import java.io.IOException;
 import java.nio.file.FileSystem;
 import java.nio.file.Files;
@@ -164,5 +165,15 @@ public record NextStart(
     /** Returns whether {@link #settings} is known to contain every setting that etcd will receive. */
     public boolean isComplete() {
         return command.isEtcd() && errors.isEmpty() && unreadableFiles.isEmpty();
+    }
+
+    /** Returns the TLS files with which the agent would connect after this start. Reads the certificates. */
+    public Optional<TlsFiles> readClientFiles() {
+        LocalMember member = LocalMember.read(settings, command);
+        return member.ca()
+                .map(ca -> new TlsFiles(
+                        ca.value(),
+                        member.certificate().map(SourcedValue::value),
+                        member.key().map(SourcedValue::value)));
     }
 }

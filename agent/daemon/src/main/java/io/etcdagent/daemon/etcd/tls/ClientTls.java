@@ -10,58 +10,99 @@ import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import io.netty.handler.ssl.SslProvider;
 import io.netty.handler.ssl.SupportedCipherSuiteFilter;
+import java.nio.file.Path;
 import java.security.cert.CertificateException;
 import java.time.Clock;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
+import java.util.function.Supplier;
 import javax.net.ssl.KeyManagerFactory;
 import javax.net.ssl.SSLException;
 import javax.net.ssl.X509KeyManager;
-import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/** The client TLS context for connections to etcd. Reloads certificates that are renewed at runtime. */
+/**
+ * The client TLS context for connections to etcd. It follows certificates that are renewed, and files that get other
+ * paths, because a restart of etcd can change them and the same agent must then verify the member. Thread-safe.
+ */
 public final class ClientTls {
+
+    /** For clients that have no certificate authority. */
+    public static final ClientTls NONE = new ClientTls(Optional::empty, () -> 0);
 
     private static final Logger log = LoggerFactory.getLogger(ClientTls.class);
 
     /** A handshake is always real, so it takes the host's clock, as the JDK's own trust manager does. */
     private static final Clock CLOCK = Clock.systemUTC();
 
-    private final TlsFiles files;
-    private final LongSupplier nanoClock;
-    private @Nullable FileReloader<SslContext> reloader;
+    /**
+     * What was loaded from one set of paths.
+     *
+     * @param firstGeneration exceeds every generation of the paths before
+     */
+    private record Loaded(Optional<TlsFiles> files, Optional<FileReloader<SslContext>> reloader, long firstGeneration) {
 
-    public ClientTls(TlsFiles files, LongSupplier nanoClock) {
+        long generation() {
+            return firstGeneration + reloader.map(FileReloader::generation).orElse(0L);
+        }
+    }
+
+    private final Supplier<Optional<TlsFiles>> files;
+    private final LongSupplier nanoClock;
+
+    // Guarded by this.
+    private Loaded loaded = new Loaded(Optional.empty(), Optional.empty(), 0);
+
+    /**
+     * Creates an instance without reading a file, because validating the key is slow and must not delay agent startup.
+     *
+     * @param files returns the present paths without blocking
+     */
+    public ClientTls(Supplier<Optional<TlsFiles>> files, LongSupplier nanoClock) {
         this.files = files;
         this.nanoClock = nanoClock;
     }
 
-    /** Creates the reloader on first use, because validating the key is slow and must not delay agent startup. */
-    private synchronized FileReloader<SslContext> reloader() {
-        if (reloader == null) {
-            reloader = new FileReloader<>(
-                    "etcd client TLS files", files.all(), () -> createContext(files), log, nanoClock);
+    /** Returns the present paths, or empty if no certificate authority is configured. */
+    public Optional<TlsFiles> files() {
+        return files.get();
+    }
+
+    /** Returns the path of the client certificate, if there is one. */
+    public Optional<Path> certificate() {
+        return files().flatMap(TlsFiles::cert);
+    }
+
+    private synchronized Loaded load() {
+        Optional<TlsFiles> present = files();
+        if (!present.equals(loaded.files())) {
+            Optional<FileReloader<SslContext>> reloader = present.map(paths -> new FileReloader<>(
+                    "etcd client TLS files", paths.all(), () -> createContext(paths), log, nanoClock));
+            loaded = new Loaded(present, reloader, loaded.generation() + 1);
         }
-        return reloader;
+        return loaded;
     }
 
     /**
      * Returns the context for new connections, reloading the files if necessary.
      *
-     * @throws IllegalArgumentException if the files have never been loaded successfully
+     * @throws IllegalArgumentException if there are no files, or they have never been loaded successfully
      */
     public SslContext context() {
-        reloader().reloadIfChanged();
-        return reloader().latest().orElseThrow(() -> new IllegalArgumentException(error().orElse("no certificates")));
+        FileReloader<SslContext> reloader = load().reloader()
+                .orElseThrow(() -> new IllegalArgumentException("no certificate authority is configured"));
+        reloader.reloadIfChanged();
+        return reloader.latest()
+                .orElseThrow(() -> new IllegalArgumentException(reloader.error().orElse("no certificates")));
     }
 
     /** Returns a counter that increases with each reload, reloading the files first if necessary. */
     public long generation() {
-        reloader().reloadIfChanged();
-        return reloader().generation();
+        Loaded present = load();
+        present.reloader().ifPresent(FileReloader::reloadIfChanged);
+        return present.generation();
     }
 
     /** Returns {@code STALE_CA} if the server has rejected a certificate that the CA file on disk accepts. */
@@ -71,22 +112,23 @@ public final class ClientTls {
 
     /** Returns whether the client certificate on disk is currently valid and chains to the CA file on disk. */
     private boolean isClientCertificateTrusted() {
-        if (files.cert().isEmpty()) {
+        TlsFiles paths = files().orElse(null);
+        if (paths == null || paths.cert().isEmpty()) {
             return false;
         }
         try {
-            TrustedAuthorities.read(List.of(files.ca()))
-                    .verify(AgentPem.of(files.cert().get()).certificates(), Purpose.CLIENT, CLOCK.instant());
+            TrustedAuthorities.read(List.of(paths.ca()))
+                    .verify(AgentPem.of(paths.cert().get()).certificates(), Purpose.CLIENT, CLOCK.instant());
             return true;
         } catch (TlsFilesException | CertificateException e) {
-            log.debug("{} is not trusted by {}: {}", files.cert().get(), files.ca(), e.getMessage());
+            log.debug("{} is not trusted by {}: {}", paths.cert().get(), paths.ca(), e.getMessage());
             return false;
         }
     }
 
     /** Returns the reason why the files on disk could not be loaded, or empty if they are in use. */
     public Optional<String> error() {
-        return reloader().error();
+        return load().reloader().flatMap(FileReloader::error);
     }
 
     /**

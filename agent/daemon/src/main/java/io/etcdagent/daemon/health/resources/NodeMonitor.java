@@ -153,13 +153,15 @@ public final class NodeMonitor implements AutoCloseable {
     public static NodeMonitor create(
             HostContext host,
             ClusterAccess cluster,
-            Optional<TlsFiles> clientTls,
             List<Path> listenerCertificates,
             Map<Check, Double> thresholds,
             Duration interval) {
         return new NodeMonitor(
                 () -> Sources.of(
-                        host.settings().endpoint(), host.settings().current(), clientTls, listenerCertificates),
+                        host.settings().endpoint(),
+                        host.settings().current(),
+                        host.tls().files(),
+                        listenerCertificates),
                 host.newHttpClient(),
                 cluster::latestView,
                 () -> cluster.health().latest().unit().map(UnitState::mainPid).orElse(0L),

@@ -21,6 +21,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Stream;
 
 /**
@@ -31,17 +32,17 @@ final class CertificateCheck {
 
     private static final String RENEW_REMEDY = "Issue a new certificate, which etcd loads without a restart";
 
-    private final Optional<Path> agentCa;
+    private final Supplier<Optional<Path>> agentCa;
     private final Predicate<Path> isHidden;
     private final ResultCache<List<PreflightFinding>> cache = new ResultCache<>(List::isEmpty);
 
     /**
      * Creates the check.
      *
-     * @param agentCa the CA file that the agent uses to verify its member, which may differ from the one that etcd
-     *     trusts
+     * @param agentCa returns the CA file that the agent uses to verify its member, which may differ from the one that
+     *     etcd trusts
      */
-    CertificateCheck(Optional<Path> agentCa, Predicate<Path> isHidden) {
+    CertificateCheck(Supplier<Optional<Path>> agentCa, Predicate<Path> isHidden) {
         this.agentCa = agentCa;
         this.isHidden = isHidden;
     }
@@ -59,7 +60,7 @@ final class CertificateCheck {
         // Signature verification is expensive, and one restart runs this check several times.
         Object cacheKey = List.of(
                 settings.names().stream().map(settings::get).toList(),
-                Stream.concat(files(settings).stream(), agentCa.stream())
+                Stream.concat(files(settings).stream(), agentCa.get().stream())
                         .map(file -> List.of(
                                 Fingerprint.of(file),
                                 CertificateFile.read(file).certificates().stream()
@@ -78,7 +79,7 @@ final class CertificateCheck {
         if (usesTls(settings, "listen-client-urls")) {
             // etcd does not load the agent's CA file, so an error in it says nothing about the next start.
             Optional<Path> usableAgentCa =
-                    agentCa.filter(ca -> CertificateFile.read(ca).first().isPresent());
+                    agentCa.get().filter(ca -> CertificateFile.read(ca).first().isPresent());
             List<Path> authorities = Stream.concat(file(settings, "trusted-ca-file").stream(), usableAgentCa.stream())
                     .distinct()
                     .toList();

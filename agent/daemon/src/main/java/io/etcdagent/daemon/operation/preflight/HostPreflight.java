@@ -42,6 +42,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
@@ -78,13 +79,13 @@ public final class HostPreflight implements Preflight {
     /**
      * Creates the preflight without performing any I/O.
      *
-     * @param agentCa the CA file that the agent uses to verify its member
+     * @param agentCa returns the CA file that the agent uses to verify its member
      * @param sandboxedDirectories the directories whose contents may be hidden from this process
      */
     public HostPreflight(
             NextStartReader reader,
             Path stateDirectory,
-            Optional<Path> agentCa,
+            Supplier<Optional<Path>> agentCa,
             List<Path> sandboxedDirectories,
             ProcessLauncher launcher,
             CachedWalReader walReader,

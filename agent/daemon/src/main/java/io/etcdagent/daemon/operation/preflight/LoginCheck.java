@@ -11,6 +11,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -21,7 +22,7 @@ import org.slf4j.LoggerFactory;
  * @param hasIdentity whether the agent has a login or a client certificate. Without one, either authentication is off, or
  *     the agent is shut out altogether, which the health check reports
  */
-public record LoginCheck(EtcdConnections connections, boolean hasIdentity) {
+public record LoginCheck(EtcdConnections connections, BooleanSupplier hasIdentity) {
 
     private static final Logger log = LoggerFactory.getLogger(LoginCheck.class);
 
@@ -30,7 +31,7 @@ public record LoginCheck(EtcdConnections connections, boolean hasIdentity) {
     /** Returns what a serving voter denies. One that does not answer proves nothing, and other gates refuse it. */
     public List<PreflightFinding> check(ClusterView cluster) {
         List<PreflightFinding> findings = new ArrayList<>();
-        List<URI> endpoints = hasIdentity ? cluster.servingEndpoints() : List.of();
+        List<URI> endpoints = hasIdentity.getAsBoolean() ? cluster.servingEndpoints() : List.of();
         for (URI endpoint : endpoints) {
             try {
                 findMissingRole(connections.get(endpoint)).ifPresent(findings::add);

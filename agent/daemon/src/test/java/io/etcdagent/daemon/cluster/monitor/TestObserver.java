@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.view.HealthObservation;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.net.Network;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.health.report.TestReports;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.SystemTime;
@@ -36,7 +37,7 @@ public final class TestObserver implements AutoCloseable {
                 connections,
                 member::clientUrl,
                 Optional::empty,
-                new AddressProbe(new Network(), new EtcdHttp(Optional.empty(), System::nanoTime), executor),
+                new AddressProbe(new Network(), new EtcdHttp(ClientTls.NONE, System::nanoTime), executor),
                 new MemberCache(stateDirectory, new SystemTime()),
                 executor,
                 new SystemTime(),

@@ -65,7 +65,7 @@ class ConnectionProbeIT {
                         TestObserver.forMember(cluster.member(0), TestConnections.tls(cluster), directory)) {
             EtcdProcess peer = cluster.member(1);
             TestCertificates oldCa = cluster.certificates();
-            ConnectionProbe probe = probe(connections, Optional.empty(), dialer(files(oldCa)));
+            ConnectionProbe probe = probe(connections, ClientTls.NONE, dialer(files(oldCa)));
             observer.awaitConfirmedView(TIMEOUT);
             await(
                     observer,
@@ -103,7 +103,7 @@ class ConnectionProbeIT {
     private void assertStaleCa(TestObserver observer, TlsFiles files) {
         try (TestConnections connections = TestConnections.tls(files)) {
             ConnectionProbe probe =
-                    probe(connections, Optional.of(new ClientTls(files, System::nanoTime)), dialer(files));
+                    probe(connections, new ClientTls(() -> Optional.of(files), System::nanoTime), dialer(files));
             ClusterView view = await(observer, probe, result -> hasFailures(result, Symptom.CA_NOT_RELOADED, 2));
             assertEquals(
                     Verdict.UNAVAILABLE, TestObserver.report(view).cluster().verdict());
@@ -164,7 +164,7 @@ class ConnectionProbeIT {
         return new PeerDialer(() -> Optional.of(settings), new Network(), new SystemTime());
     }
 
-    private ConnectionProbe probe(TestConnections connections, Optional<ClientTls> tls, PeerDialer dialer) {
+    private ConnectionProbe probe(TestConnections connections, ClientTls tls, PeerDialer dialer) {
         return new ConnectionProbe(connections, tls, dialer, new TcpStatistics(), executor, new SystemTime());
     }
 

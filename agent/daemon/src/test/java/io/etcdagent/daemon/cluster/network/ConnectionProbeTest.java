@@ -55,7 +55,7 @@ final class ConnectionProbeTest {
             }
 
             @Override
-            public EtcdHttp newHttpClient(Optional<ClientTls> tls, LongSupplier clock) {
+            public EtcdHttp newHttpClient(ClientTls tls, LongSupplier clock) {
                 return new EtcdHttp(tls, clock) {
                     @Override
                     public ProbeResponse probe(URI url, String path, int padding, Duration timeout)
@@ -89,7 +89,7 @@ final class ConnectionProbeTest {
             public void close() {}
         };
         return new ConnectionProbe(
-                clients, Optional.empty(), new PeerDialer(Optional::empty, network, time), tcp, executor, time);
+                clients, ClientTls.NONE, new PeerDialer(Optional::empty, network, time), tcp, executor, time);
     }
 
     @AfterEach

@@ -255,7 +255,8 @@ class AuthenticationIT {
                     Optional.of(directory.resolve("key.pem")));
             AtomicLong clock = new AtomicLong();
             renew(files, node, clock);
-            try (TestConnections agent = TestConnections.tls(new ClientTls(files, clock::get), files.cert())) {
+            try (TestConnections agent =
+                    TestConnections.tls(new ClientTls(() -> Optional.of(files), clock::get), files.cert())) {
                 String message = assertDenied(agent.to(member)).getMessage();
                 assertTrue(message.contains("'etcdctl user add node1 --no-password'"), message);
 

@@ -14,7 +14,7 @@ import org.junit.jupiter.params.provider.CsvSource;
 class CredentialsTest {
 
     private static final Credentials CREDENTIALS = new Credentials(
-            Optional.of(new EtcdLogin("monitor", Path.of("/etc/etcd-agent/password"))), Optional.empty(), "/custom");
+            Optional.of(new EtcdLogin("monitor", Path.of("/etc/etcd-agent/password"))), Optional::empty, "/custom");
 
     @ParameterizedTest
     @CsvSource({

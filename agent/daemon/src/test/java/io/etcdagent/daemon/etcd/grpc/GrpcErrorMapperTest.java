@@ -23,7 +23,7 @@ class GrpcErrorMapperTest {
 
     private static final Duration TIMEOUT = Duration.ofMillis(1500);
     private final GrpcErrorMapper mapper = new GrpcErrorMapper(
-            URI.create("http://127.0.0.1:2379"), new Credentials(Optional.empty(), Optional.empty(), "/etcd-agent"));
+            URI.create("http://127.0.0.1:2379"), new Credentials(Optional.empty(), Optional::empty, "/etcd-agent"));
 
     private EtcdException map(Status status) {
         return mapper.map(

@@ -125,7 +125,7 @@ class TlsIT {
 
     /** Fetches /metrics over HTTPS. */
     private static List<String> fetchMetrics(TlsFiles files) throws IOException {
-        return new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime)
+        return new EtcdHttp(new ClientTls(() -> Optional.of(files), System::nanoTime), System::nanoTime)
                 .readMetrics(member.clientUrl(), Pattern.compile("etcd_server_has_leader .*"), TIMEOUT);
     }
 
@@ -135,7 +135,7 @@ class TlsIT {
         Path key = Files.copy(client.key(), directory.resolve("agent-key.pem"));
         TlsFiles files =
                 new TlsFiles(Files.copy(ca(), directory.resolve("ca.pem")), Optional.of(certificate), Optional.of(key));
-        ClientTls tls = new ClientTls(files, clock::get);
+        ClientTls tls = new ClientTls(() -> Optional.of(files), clock::get);
         RecordingWatchListener watch = new RecordingWatchListener();
         try (TestConnections connections = TestConnections.tls(tls, files.cert())) {
             connections.to(member).watch("/renewed/", watch);

@@ -38,7 +38,7 @@ class EtcdHttpTest {
     @TempDir
     private Path directory;
 
-    private final EtcdHttp http = new EtcdHttp(Optional.empty(), System::nanoTime);
+    private final EtcdHttp http = new EtcdHttp(ClientTls.NONE, System::nanoTime);
     private ServerSocket server;
 
     @BeforeEach
@@ -117,7 +117,7 @@ class EtcdHttpTest {
     void readMetrics_slowTlsRecord_timesOut() throws Exception {
         byte[] recordHeaderFor16Kib = {22, 3, 3, 64, 0};
         TlsFiles files = new TlsFiles(TestCertificates.create(directory).ca(), Optional.empty(), Optional.empty());
-        EtcdHttp tlsClient = new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime);
+        EtcdHttp tlsClient = new EtcdHttp(new ClientTls(() -> Optional.of(files), System::nanoTime), System::nanoTime);
         trickle(recordHeaderFor16Kib);
 
         IOException e = assertThrows(

@@ -16,6 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -109,12 +110,35 @@ class ClientTlsTest {
     }
 
     @Test
+    void context_pathsChange_followsThemWithNewGeneration() {
+        AtomicReference<Optional<TlsFiles>> files = new AtomicReference<>(Optional.empty());
+        ClientTls tls = new ClientTls(files::get, () -> 0);
+        assertThrows(IllegalArgumentException.class, tls::context);
+        List<Long> generations = new ArrayList<>(List.of(tls.generation()));
+
+        files.set(Optional.of(new TlsFiles(certificates.ca(), Optional.empty(), Optional.empty())));
+        assertTrue(tls.context().isClient());
+        generations.add(tls.generation());
+
+        Path missing = directory.resolve("missing.pem");
+        files.set(Optional.of(new TlsFiles(missing, Optional.empty(), Optional.empty())));
+        assertEquals(Optional.of(missing + ": no such file"), tls.error());
+        generations.add(tls.generation());
+
+        files.set(Optional.empty());
+        assertEquals(Optional.empty(), tls.error());
+        generations.add(tls.generation());
+        assertEquals(generations.stream().sorted().distinct().toList(), generations);
+    }
+
+    @Test
     void context_loadsFilesWhenPresentAndReloadsOnlyOnChange() throws IOException {
         AtomicLong clock = new AtomicLong();
         long checkInterval = Duration.ofSeconds(2).toNanos();
         Path key = directory.resolve("key.pem");
         ClientTls tls = new ClientTls(
-                new TlsFiles(certificates.ca(), Optional.of(client.certificate()), Optional.of(key)), clock::get);
+                () -> Optional.of(new TlsFiles(certificates.ca(), Optional.of(client.certificate()), Optional.of(key))),
+                clock::get);
         assertThrows(IllegalArgumentException.class, tls::context);
         assertEquals(Optional.of(key + ": no such file"), tls.error());
 

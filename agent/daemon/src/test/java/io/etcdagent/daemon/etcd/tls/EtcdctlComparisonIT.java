@@ -101,7 +101,7 @@ class EtcdctlComparisonIT {
         IssuedCertificate client = cluster.certificates().issue("client", List.of("DNS:client"));
         TlsFiles files =
                 new TlsFiles(install(chain).ca(), Optional.of(client.certificate()), Optional.of(client.key()));
-        EtcdHttp http = new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime);
+        EtcdHttp http = new EtcdHttp(new ClientTls(() -> Optional.of(files), System::nanoTime), System::nanoTime);
 
         assertEquals(
                 List.of("etcd_server_has_leader 1"),

@@ -18,6 +18,7 @@ import io.etcdagent.daemon.etcd.net.Network;
 import io.etcdagent.daemon.etcd.net.TcpStatistics;
 import io.etcdagent.daemon.etcd.settings.ChildProcessDiscovery;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.operation.preflight.PreflightReport;
@@ -236,7 +237,7 @@ final class FaultyCluster implements AutoCloseable {
             Optional<LocalMember> settings = discoverMember();
             PeerDialer dialer = new PeerDialer(() -> settings, new Network(), new SystemTime());
             return new ConnectionProbe(
-                            connections, Optional.empty(), dialer, new TcpStatistics(), executor, new SystemTime())
+                            connections, ClientTls.NONE, dialer, new TcpStatistics(), executor, new SystemTime())
                     .apply(view, unit, true);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();

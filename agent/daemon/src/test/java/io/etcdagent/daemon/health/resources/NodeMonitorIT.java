@@ -12,6 +12,7 @@ import io.etcdagent.daemon.etcd.net.EtcdHttp;
 import io.etcdagent.daemon.etcd.settings.AutoCompaction;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
+import io.etcdagent.daemon.etcd.tls.ClientTls;
 import io.etcdagent.daemon.etcd.tls.TlsFiles;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.health.resources.NodeMonitor.Sources;
@@ -239,7 +240,7 @@ class NodeMonitorIT {
     private static NodeMonitor monitor(Sources sources, LongSupplier etcdPid) {
         return new NodeMonitor(
                 () -> sources,
-                new EtcdHttp(Optional.empty(), System::nanoTime),
+                new EtcdHttp(ClientTls.NONE, System::nanoTime),
                 () -> Observations.clusterView(1, Observations.voter(1, 9)),
                 etcdPid,
                 new FakeUnit(),

@@ -209,7 +209,7 @@ public final class TestEngine {
                 memberData,
                 FakeStagingEtcd.UNAVAILABLE,
                 new RebuildParticipant(Optional.empty()),
-                new Credentials(Optional.empty(), Optional.empty(), keys.prefix()),
+                new Credentials(Optional.empty(), Optional::empty, keys.prefix()),
                 new DataInspector(Optional::empty, connections, keys, rollbacks::highWaterMark),
                 new PeerCheck(Optional::empty, new Network(), time),
                 cluster -> localEtcd.runPreflight(),

@@ -155,7 +155,7 @@ final class HostPreflightIT {
                     () -> discovery.readNextStart(
                             new Deployment(Optional.of(new UnitName("etcd.service")), hostCommand, directory)),
                     directory,
-                    Optional.empty(),
+                    Optional::empty,
                     sandboxedDirectories,
                     launcher,
                     new CachedWalReader(LockTable.system(), System::nanoTime),
@@ -327,7 +327,7 @@ final class HostPreflightIT {
         PreflightReport report = new HostPreflight(
                         () -> TestPods.readNextStart(manifest, directory),
                         directory,
-                        Optional.empty(),
+                        Optional::empty,
                         List.of(),
                         launcher,
                         new CachedWalReader(LockTable.system(), System::nanoTime),

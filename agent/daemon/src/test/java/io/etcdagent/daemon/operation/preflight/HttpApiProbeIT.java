@@ -55,7 +55,7 @@ class HttpApiProbeIT {
     @TempDir
     private Path directory = Path.of("");
 
-    private EtcdHttp http = new EtcdHttp(Optional.empty(), System::nanoTime);
+    private EtcdHttp http = new EtcdHttp(ClientTls.NONE, System::nanoTime);
 
     /** Returns the member's settings, with the given lines in place of its flags. */
     private LocalMember settings(EtcdProcess etcd, String... overrides) throws IOException {
@@ -128,7 +128,7 @@ class HttpApiProbeIT {
             IssuedCertificate client = certificates.issue("probe", names);
             TlsFiles files =
                     new TlsFiles(certificates.ca(), Optional.of(client.certificate()), Optional.of(client.key()));
-            http = new EtcdHttp(Optional.of(new ClientTls(files, System::nanoTime)), System::nanoTime);
+            http = new EtcdHttp(new ClientTls(() -> Optional.of(files), System::nanoTime), System::nanoTime);
             LocalMember before = settings(etcd);
             assertEquals(
                     200,
