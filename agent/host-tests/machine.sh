@@ -50,13 +50,13 @@ boot() {
         -drive "file=$1/disk,format=raw,if=none,id=disk,cache=unsafe" -device nvme,serial=disk,drive=disk "${@:3}" </dev/null
 }
 
+# machine_apt ARGUMENT…: runs apt-get for the machine's architecture.
+machine_apt() (
+    cd "$scratch/apt" && private_apt "$scratch/apt" apt-get -qq -o APT::Architectures="$architecture" -o APT::Architecture="$architecture" "$@"
+)
+
 # unpack PACKAGE DIRECTORY: for the packages that must not be installed.
-unpack() {
-    mkdir -p "$scratch/apt"/{lists,archives}/partial && private_sources bookworm >"$scratch/apt/sources.list" &&
-        private_apt "$scratch/apt" apt-get -o APT::Architectures="$architecture" -o APT::Architecture="$architecture" update -qq &&
-        (cd "$scratch/apt" && private_apt "$scratch/apt" apt-get -o APT::Architectures="$architecture" -o APT::Architecture="$architecture" download -qq "$1") &&
-        dpkg-deb --extract "$scratch/apt/$1"_*.deb "$2"
-}
+unpack() { machine_apt download "$1" && dpkg-deb --extract "$scratch/apt/$1"_*.deb "$2"; }
 
 # Logs root in, as an administrator would. That gives the test an administrator's SELinux context, which a unit lacks.
 write_login() {
@@ -92,7 +92,8 @@ build_disk() {
     local tree=$scratch/tree built=$scratch/built mirror kernel foreign=()
     log "Building the machine's disk"
     [ "$architecture" = "$(dpkg --print-architecture)" ] || foreign=(--foreign)
-    mirror=$(private_sources bookworm | grep -oE '[a-z]+://[^ ]+') && mkdir "$built" || return 1
+    mirror=$(mirror_of bookworm) && mkdir -p "$built" "$scratch/apt"/{lists,archives}/partial &&
+        private_sources bookworm >"$scratch/apt/sources.list" && machine_apt update || return 1
     debootstrap "${foreign[@]}" --arch "$architecture" --variant=minbase \
         --include="systemd,systemd-sysv,udev,dbus,libpam-systemd,procps,openssl,openjdk-17-jre-headless,$java_package$packages" \
         bookworm "$tree" "$mirror" >"$scratch/log" 2>&1 || { tail -n 20 "$scratch/log" >&2; return 1; }
@@ -115,10 +116,10 @@ run_tests() {
     shift
     mkdir "$scratch/input" && cp "$root/packaging/smoke-test.sh" "$@" "$scratch/input" || return 1
     {
-        [ -z "$kernel_options" ] || echo 'sestatus; id -Z; getenforce | grep -qx Enforcing || exit'
+        [ "$machine" != selinux ] || echo 'sestatus; id -Z; getenforce | grep -qx Enforcing || exit'
         for package; do
             # Java runs there only after the command that the installation prints.
-            [[ -z $kernel_options || ${package##*/} != etcd-agent-jvm* ]] ||
+            [[ $machine != selinux || ${package##*/} != etcd-agent-jvm* ]] ||
                 printf 'dpkg -i %q | grep -o "setsebool .*" | sh -x; dpkg --purge etcd-agent-jvm\n' "./${package##*/}"
             printf 'bash smoke-test.sh %q etcd/usr/bin\n' "./${package##*/}"
         done
@@ -130,7 +131,7 @@ run_tests() {
 }
 
 main() {
-    local architecture console packages qemu kernel_options='' directory
+    local machine=${1:-} architecture console packages qemu kernel_options='' directory
     [[ ${1:-} != @(--help|-h) ]] || { usage; exit 0; }
     { [ $# -ge 2 ] && select_machine "$1"; } || { usage >&2; exit 2; }
     [ "$(id -u)" = 0 ] || die "this needs root"

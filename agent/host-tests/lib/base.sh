@@ -50,8 +50,7 @@ build_base() (
     local work mirror
     work=$(mktemp -d "$cache/hosts/build.XXXXXX")
     trap 'rm -rf --one-file-system "$work"' EXIT
-    mirror=$(private_sources "$host_release" | awk '{ for (i = 2; i <= NF; i++) if ($i ~ /^[a-z]+:\/\//) { print $i; exit } }')
-    [ -n "$mirror" ] || return 1
+    mirror=$(mirror_of "$host_release") || return 1
     log "Building the base image of the test hosts (Debian $host_release)"
     debootstrap --variant=minbase --include="$base_packages" "$host_release" "$work/root" "$mirror" >"$work/log" 2>&1 ||
         { tail -n 20 "$work/log" >&2; return 1; }
@@ -66,6 +65,8 @@ build_base() (
     chmod 0755 "$work/root"
     mv -T "$work/root" "$1"
 )
+
+mirror_of() { private_sources "$1" | grep -oE '[a-z]+://[^ ]+'; }
 
 # upgrade_libc BASE MIRROR: the native binary needs a newer C library than bullseye's. With it, bullseye stands in for
 # Ubuntu 22.04, which has systemd 249.

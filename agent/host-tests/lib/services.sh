@@ -23,7 +23,7 @@ restart_thirty_times() {
             grep 'could not close' <<<"$output" >&2
         done
     done
-    assert log "    $closing of 30 stops have closed connections"
+    log "    $closing of 30 stops have closed connections"
     [ "$etcd_binaries" = packaged ] || assert [ "$closing" -gt 0 ]
 }
 

@@ -18,21 +18,21 @@ scenario_backups_skip_cut_off_member() {
     assert write_keys host2 /acknowledged 100
 
     assert exits_with 0 on_all_hosts snapshot /root/current.db
-    assert log "$output"
+    log "$output"
     assert output_contains 'Saved and verified'
     assert [ "$(count_keys_in "$admin_host" /root/current.db /acknowledged/)" = 100 ]
     assert exits_with 0 on_all_hosts backup now
-    assert log "$output"
+    log "$output"
     file=$(grep -o '/var/[^ ]*[.]db' <<<"$output")
     assert [ "$(count_keys_in host2 "$file" /acknowledged/)" = 100 ]
 
     # The host itself cannot tell that from a lost quorum.
     assert exits_with 0 ctl host1 backup now
-    assert log "$output"
+    log "$output"
     assert output_contains 'not verified'
     assert on_host host1 sh -c 'echo good >/root/good.db'
     assert exits_with 1 ctl host1 snapshot --force /root/good.db
-    assert log "$output"
+    log "$output"
     assert on_host host1 grep -qx good /root/good.db
     assert in_network_of host1 nft delete table inet test
 }
@@ -51,18 +51,18 @@ scenario_backups_keep_good_copies_of_damaged_member() {
 
     assert zero_page_inside_value host2 intact-
     assert exits_with 1 ctl host2 backup now
-    assert log "$output"
+    log "$output"
     assert output_contains 'The data of host2 differs from that of host1'
     assert on_host host2 test -s "$good"
     assert is_refused 'has failed a verification' host2 restore "$(grep -o 'etcd-[^ /]*[.]corrupt' <<<"$output")" --dry-run
     assert exits_with 0 ctl host1 backup now
-    assert log "$output"
+    log "$output"
 
     assert put_repeatedly /cold cold-value-that-nobody-reads 3000
     assert put_repeatedly /cold value-that-clients-read 500
     assert await 30 zero_pages_in_middle host2 cold-value-that-nobody-reads
     assert exits_with 1 ctl host2 snapshot --force /root/good.db
-    assert log "$output"
+    log "$output"
     assert exits_with 0 ctl host2 db check --file /root/good.db
     assert exits_with 1 ctl host2 snapshot --force /root/good.db
     assert run_printed_step host2 'snapshot --from'
@@ -89,7 +89,7 @@ scenario_backups_have_the_callers_writes() {
     # The snapshot would fit, but leave nothing for etcd.
     assert on_host host1 sh -c 'mkdir -p /srv/small && mount -t tmpfs -o size=156m volume /srv/small'
     assert exits_with 1 ctl host1 snapshot /srv/small/etcd.db
-    assert log "$output"
+    log "$output"
     assert output_contains 'must leave'
     assert on_host host1 umount /srv/small
     assert etcdctl_with_long_timeout host1 del --prefix /large/ >/dev/null
@@ -125,7 +125,7 @@ scenario_backups_list_says_which_one() {
     assert write_keys host1 /rehearsal 1
     assert exits_with 0 ctl host3 backup now
     assert await 30 lists_backup host3 'rehearsal failed .*no etcd or etcdctl binary'
-    assert log "$output"
+    log "$output"
     assert remove_drop_ins host3 etcd-agent-backup@rehearsal.service
     assert on_host host3 sh -c 'rm "$1/rehearsal" /var/lib/etcd-agent-rehearsal/failed; systemctl restart etcd-agent' sh "$backup_directory"
 }
@@ -178,7 +178,7 @@ scenario_backups_restore_keeps_learner() {
     assert take_old_backup
 
     assert exits_with 0 restore_with_consent "$backup"
-    assert log "$output"
+    log "$output"
     assert [ "$(member_list | awk -F ', ' '$6 == "true" { print $3 }')" = host2 ]
     assert await 30 etcdctl_on host1 member promote "$(member_id host2)"
     assert sed -i '$d' "$(host_root host2)$(settings_file)"
@@ -200,7 +200,7 @@ scenario_backups_name_v2_keys() {
     assert destroy_disks host2 host3
     assert await 30 has_no_leader host1
     assert exits_with 3 ctl host1 rebuild --accept-loss host1,host2,host3
-    assert log "$output"
+    log "$output"
     assert output_contains 'will be lost: /service'
     assert output_contains '--override no-v2-data'
     assert restore_completes "$backup" --override no-v2-data --reason 'Patroni writes them again'

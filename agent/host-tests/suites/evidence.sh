@@ -352,7 +352,7 @@ scenario_evidence_packet_loss() {
         assert output_lacks firewall
         output=$(ctl host3 health)
         assert output_lacks rebuild
-        assert sleep 3
+        sleep 3
     done
     assert flush_firewall host3
     assert ends_incident

@@ -414,7 +414,7 @@ reports_inactive_peer() {
 restart_all_in_turn() {
     local name start=$SECONDS
     assert for_each_host restart_etcd
-    assert log "    all restarts took $((SECONDS - start)) s"
+    log "    all restarts took $((SECONDS - start)) s"
     for name in "${cluster_hosts[@]}"; do assert await 60 guard_is_active "$name"; assert read_guard_log "$name"; assert output_contains "$1"; done
     # The observer cannot tell, because /health fails during an alarm. The hosts share the monotonic clock.
     for name in "${cluster_hosts[@]}"; do

@@ -293,7 +293,7 @@ scenario_incident_host_pauses() {
     assert make_leader host3
     assert for_each_host forget_incidents
     assert await_idle_cluster
-    for _ in 1 2 3; do assert pause_host host3 8; assert sleep 7; done
+    for _ in 1 2 3; do assert pause_host host3 8; sleep 7; done
     assert ends_incident
     assert mentions host3 'Last incident: host3 (paused|down)'
     assert mentions host1 'Last incident: host3 down'
@@ -342,7 +342,7 @@ scenario_incident_history_of_unwatched_outages() {
     assert sed -i '$d' "$(host_root host2)$(settings_file)"
     assert ends_incident
     assert history_has host1 'member-down: host2 .*because.*SNAPSHOT_COUNT'
-    assert log "$output"
+    log "$output"
 }
 
 # A frozen leader, a partition and a crash have healed, and the agents were restarted.
@@ -371,7 +371,7 @@ scenario_incident_history_of_three_faults() {
     assert for_each_host restart_agent_with
     assert await_idle_cluster
     assert history_has host1 'member-down: host3 .*suspended' "$frozen"
-    assert log "$output"
+    log "$output"
     assert output_lacks agent-down
     assert history_has host1 'election: .*host3' "$frozen"
     assert history_has host1 'no-quorum: host2, host3'

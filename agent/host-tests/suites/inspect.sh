@@ -9,7 +9,7 @@ scenario_undelete_many_keys() {
     expected=$(digest_of /many/)
     assert delete_prefix /many/
     assert exits_with 0 ctl host2 undelete /many/ --yes
-    assert log "$output"
+    log "$output"
     assert output_contains 'Created 100020 keys.'
     assert [ "$(digest_of /many/)" = "$expected" ]
 }
@@ -25,7 +25,7 @@ scenario_undelete_beside_writer_and_compaction() {
     assert signal_undelete CONT
     assert pkill -CONT -P "$background_pid"
     assert wait_for_background
-    assert log "$output"
+    log "$output"
     assert [ "$exit_status" = 0 ]
     assert output_contains 'Created 100019 keys. Left 1 unchanged'
     assert [ "$(ctl host1 get /many/small/99999 --raw)" = theirs ]
@@ -41,7 +41,7 @@ scenario_undelete_client_is_killed() {
     assert await 30 history_mentions host2 'undelete of /many/ unfinished'
     assert [ "$(count_keys /many/)" -lt 100020 ]
     assert exits_with 0 ctl host3 undelete /many/ --yes
-    assert log "$output"
+    log "$output"
     assert [ "$(digest_of /many/)" = "$expected" ]
 }
 
@@ -53,7 +53,7 @@ scenario_undelete_leader_is_killed() {
     assert begin_undelete
     assert on_host host1 systemctl kill -s KILL etcd
     assert wait_for_background
-    assert log "$output"
+    log "$output"
     assert [ "$exit_status" = 0 ]
     assert on_host host1 systemctl start etcd
     assert await_idle_cluster
@@ -74,7 +74,7 @@ scenario_steady_load_is_no_warning() {
     wait_for_background
     assert [ "$exit_status" = 0 ]
     assert exits_with 0 ctl host2 prefixes
-    assert log "$output"
+    log "$output"
     assert grep -qE 'since the last compaction, in about [67] min' <<<"$output"
 }
 
@@ -85,7 +85,7 @@ scenario_new_keys_are_a_warning() {
     log "after $((SECONDS - start)) s: $output"
     wait_for_background
     assert exits_with 0 ctl host2 prefixes
-    assert log "$output"
+    log "$output"
     assert grep -q ' /steady/$' <<<"$output"
 }
 

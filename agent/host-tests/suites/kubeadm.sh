@@ -23,13 +23,13 @@ scenario_kubeadm_inspection() {
     local i
     for i in {1..8}; do head -c 1000000 /dev/zero | check etcdctl_with_long_timeout host1 put /large >/dev/null || abort; done
     assert exits_with 0 ctl host1 prefixes
-    assert log "$output"
+    log "$output"
     assert output_lacks 'not measured'
     assert grep -qE '6.7 MiB +1 +8  /large$' <<<"$output"
     assert exits_with 0 ctl host1 prefixes /registry/
-    assert log "$output"
+    log "$output"
     assert exits_with 0 ctl host1 get /registry/namespaces/default
-    assert log "$output"
+    log "$output"
     assert output_contains 'kind: Namespace'
     assert output_contains 'name: default'
 }

@@ -116,7 +116,7 @@ scenario_apiserver_sees_undeleted_objects() {
     assert kube_request DELETE "$config_maps" >/dev/null
     assert await 30 has_config_maps ''
     assert exits_with 0 ctl host2 undelete /registry/configmaps/default/ --yes
-    assert log "$output"
+    log "$output"
     assert output_contains kube-controller-manager
     assert await 30 has_config_maps 'one three two'
     assert kube_request PUT "$config_maps/two" -d "$(kube_request GET "$config_maps/two")" >/dev/null

@@ -17,13 +17,13 @@ scenario_patch_day_is_shown_and_paused() {
     for name in "${cluster_hosts[@]}"; do
         assert shows_first_screen "$name" 'kernel CVE'
         assert exits_with 0 ctl "$name" rollout
-        assert log "$output"
+        log "$output"
         assert output_contains "by ops through sudo from $admin_host"
         assert output_contains 'kernel CVE'
         assert history_mentions "$name" 'rolling restart with sh ongoing'
     done
     assert exits_with 3 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes -- true
-    assert log "$output"
+    log "$output"
     assert output_contains no-other-rollout
 
     assert exits_with 0 ctl host3 rollout pause --reason lunch
@@ -32,7 +32,7 @@ scenario_patch_day_is_shown_and_paused() {
     assert [ "$(on_admin cat /root/hooks | xargs)" = "before host2 host2 $admin_host after host2" ]
     assert exits_with 0 ctl host1 rollout resume
     assert exits_with 0 ctl host2 rollout watch
-    assert log "$output"
+    log "$output"
     wait_for_background && log "$output"
     assert [ "$exit_status" = 0 ]
     assert [ "$(patched_hosts)" = 'host1 host2 host3' ]
@@ -94,7 +94,7 @@ scenario_patch_day_hooks_without_command() {
     assert verify_report
 
     assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --before 'exit 7' --after true
-    assert log "$output"
+    log "$output"
     assert output_contains '--before failed for host2 with exit status 7'
     assert output_contains '--after has not completed for host2'
     assert exits_with 0 ctl host1 rollout abort
@@ -105,7 +105,7 @@ scenario_patch_day_hooks_without_command() {
         --before cat -- sed 's/.*/<&>/'
     assert output_contains '<input>'
     assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" rolling-restart --yes --settle 0 --members host3 "${logging_hooks[@]}"
-    assert log "$output"
+    log "$output"
     assert [ "$(on_admin cat /root/hooks | xargs)" = "before host3 host3 $admin_host after host3" ]
     assert history_mentions host3 'rolling restart: host3'
 }
@@ -116,7 +116,7 @@ scenario_patch_day_file_is_missing() {
     for name in host1 host2; do assert on_host "$name" touch '/root/new etcd.tar' /home/ops/etcd.deb; done
     for argument in '/root/new etcd.tar' '--file=/root/new etcd.tar' etcd.deb; do
         assert exits_with 3 "${restart[@]}" -- true "$argument"
-        assert log "$output"
+        log "$output"
         assert output_contains 'is missing, but exists on host1 and host2'
     done
     # What no host has, or only one that is left out, may be the command's result.
@@ -126,10 +126,10 @@ scenario_patch_day_file_is_missing() {
 
     on_host "$admin_host" install -m 0755 /dev/stdin /root/patch <<<$'#!/bin/sh\necho "$MEMBER_NAME" >>/root/patched'
     assert exits_with 3 "${restart[@]}" -- sh ./patch
-    assert log "$output"
+    log "$output"
     assert output_contains 'exists on this machine'
     assert exits_with 3 "${restart[@]}" -- ./patch
-    assert log "$output"
+    log "$output"
     assert verify_report
     assert on_admin env --chdir=/root sh -c "$(grep -o 'scp -p .*' <<<"$output")"
     expected_down=("${cluster_hosts[@]}")
@@ -147,7 +147,7 @@ scenario_patch_day_outlasts_timer_and_partition() {
     start_patch_day --members host2 "${logging_hooks[@]}" -- "${logged_patch[@]}"
     assert await 120 is_at_breakpoint "$admin_host"
     assert exits_with 3 ctl host3 defragment --cluster --yes
-    assert log "$output"
+    log "$output"
     assert output_contains 'Rolling restart, requested by'
 
     assert cut_off_from host1 host2 host3
@@ -197,7 +197,7 @@ scenario_patch_day_host_is_broken() {
     # The operator stops etcd after the failure.
     assert add_drop_in host2 etcd.service '[Unit]' StartLimitIntervalSec=0 '[Service]' Restart=no 'ExecStartPre=/usr/bin/test ! -e /run/broken'
     assert exits_with 1 "${restart[@]}" --members host2 -- touch /run/broken
-    assert log "$output"
+    log "$output"
     assert exits_with 0 ctl host2 stop
     assert stays_down_until_start
 }

@@ -36,7 +36,7 @@ scenario_patroni_keeps_running() {
 
     assert on_host host1 systemctl stop sql-writer
     rows=$(count_sql_writes) || abort
-    assert log "    $rows SQL writes"
+    log "    $rows SQL writes"
     assert [ "$(sql "$primary_dsn" 'select count(*) from writes')" -ge "$rows" ]
     assert for_each_host stop_patroni
 }
@@ -142,12 +142,12 @@ lose_etcd_disks() {
 # One command shows all of Patroni's keys, with their JSON as Patroni has written it.
 inspect_patroni_keys() {
     assert exits_with 0 ctl host1 prefixes /service/
-    assert log "$output"
+    log "$output"
     assert output_contains /service/test/members/
     assert exits_with 1 ctl host1 get /service/test/
     assert run_printed host1 'etcd-agentctl get'
     assert exits_with 0 ctl host1 get /service/test/ --prefix
-    assert log "$output"
+    log "$output"
     assert output_contains "$(etcdctl_on host1 get /service/test/config --print-value-only)"
 }
 

@@ -44,7 +44,7 @@ scenario_remote_command_through_list() {
     logins=$(count_logins host2)
     assert exits_with 0 on_admin etcd-agentctl --host "$sudo_hosts" restart --yes --settle 0 -- \
         sh -c 'echo "<$MEMBER_NAME,$(hostname),$(systemctl is-active etcd)>"; eval "$1"' sh "$reinstall"
-    assert log "$output"
+    log "$output"
     assert [ "$(grep -x '<host.*>' <<<"$output" | xargs)" = '<host2,host2,inactive> <host3,host3,inactive> <host1,host1,inactive>' ]
     assert [ "$(count_logins host2)" = $((logins + 1)) ]
     assert await 10 is_logged_out
@@ -53,7 +53,7 @@ scenario_remote_command_through_list() {
     assert make_leader host1
     expected_down=(host2)
     assert exits_with 1 on_admin etcd-agentctl --host "$sudo_hosts" restart --yes --settle 0 -- sh -c 'exit 3'
-    assert log "$output"
+    log "$output"
     assert output_contains 'failed with exit status 3'
     assert output_contains "--host $sudo_hosts --yes --settle 0 -- sh -c 'exit 3'"
     assert member_is_healthy host2
@@ -158,7 +158,7 @@ scenario_remote_command_interrupted() {
 
     # On a terminal, Ctrl-C reaches the command on the other host.
     assert exits_with 1 press_ctrl_c_when_running "etcd-agentctl --host $sudo_hosts rolling-restart --yes -- sh -c '$wait'"
-    assert log "$output"
+    log "$output"
     assert output_contains 'was started and is healthy'
     assert await_idle_cluster
 
@@ -198,7 +198,7 @@ scenario_remote_command_interrupted() {
     assert start_job host2 etcd-agentctl restart -- sh -c "$wait"
     assert signal_job KILL '^running'
     assert exits_with 5 remotely health
-    assert log "$output"
+    log "$output"
     assert output_contains 'etcd-agentctl --host ssh://deploy@host2 start'
     assert start_job host3 etcd-agentctl restart -- true
     assert signal_job INT 'Waiting for its turn: host2'
@@ -541,7 +541,7 @@ scenario_remote_rebuild_after_two_lost_disks() {
     assert destroy_disks host2 host3
     assert await 30 has_no_leader host1
     assert exits_with 3 remotely rebuild --accept-loss host2
-    assert log "$output"
+    log "$output"
     assert output_contains 'given up: host2, host3'
     assert exits_with 3 on_admin etcd-agentctl --host "$ssh_hosts,ssh://host7" rebuild --accept-loss host2,host3
     assert output_contains 'given up: host2, host3, host7'
@@ -563,9 +563,9 @@ scenario_remote_restore_running_cluster() {
     assert etcdctl_with_long_timeout host1 put /restored new >/dev/null
     assert on_host host2 sh -c 'head -c -4096 "/var/lib/etcd-agent/backups/$1"' sh "$backup" >"$(host_root "$admin_host")/srv/cut.db"
     assert exits_with 3 remotely restore /srv/cut.db --accept-loss "$consent"
-    assert log "$output"
+    log "$output"
     assert exits_with 3 remotely restore "$backup" --yes
-    assert log "$output"
+    log "$output"
     assert exits_with 3 on_admin etcd-agentctl --host "${ssh_hosts%,*}" restore "$backup" --accept-loss "$consent"
     assert verify_report
     before=$(count_old_data)

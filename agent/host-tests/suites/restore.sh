@@ -33,16 +33,16 @@ scenario_restore_keeps_newest_data() {
     assert on_host host3 sh -c 'systemctl stop etcd && rm -r "$1/member"' sh "$(data_directory)"
     assert on_host host2 systemctl stop etcd
     assert exits_with 3 remotely rebuild --accept-loss host1,host2,host3
-    assert log "$output"
+    log "$output"
     assert output_contains 'host2 has the newest data'
     assert limit_data_volume host2 4g
     assert on_host host2 mv "$(data_directory)"/member{,.away}
     assert exits_with 3 remotely rebuild --dry-run
-    assert log "$output"
+    log "$output"
     assert output_contains 'host2 has a newer backup'
     assert on_host host2 mv "$(data_directory)"/member{.away,}
     assert exits_with 0 remotely rebuild --accept-loss host1,host2,host3 --settle 0
-    assert log "$output"
+    log "$output"
     assert has_keys host3 /newest/ 10
     assert restore_cluster_state
 }
@@ -246,7 +246,7 @@ scenario_restore_unfinished_leaves_one_cluster() {
     assert turn_off_during_stop_of host3
     assert await 30 has_no_leader host1
     assert await 60 prints_step 'To go back' host2 health
-    assert log "$output"
+    log "$output"
     assert output_contains 'rebuild on host1 is unfinished'
     assert exits_with 3 ctl host2 start
     assert exits_with 0 remotely start --settle 0

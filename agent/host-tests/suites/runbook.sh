@@ -405,7 +405,7 @@ scenario_runbook_v2_api() {
 
     assert for_each_host remove_setting ETCD_ENABLE_V2
     assert exits_with 3 ctl host1 restart --dry-run
-    assert log "$output"
+    log "$output"
     assert output_contains 'would turn the v2 API off'
     assert exits_with 0 ctl host1 rolling-restart --yes --settle 0 --override preflight --reason 'hide the keys'
     assert await_idle_cluster

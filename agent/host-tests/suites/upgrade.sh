@@ -27,7 +27,7 @@ scenario_upgrade_with_wrong_command() {
     # host2 can compare its copy only with one of the other version.
     assert exits_with 0 ctl host2 backup now
     assert exits_with 0 ctl host2 backup list
-    assert log "$output"
+    log "$output"
     assert output_lacks unverified
     assert reverts_to 3.4
     assert verify_report host2
@@ -143,7 +143,7 @@ scenario_upgrade_one_member_first() {
     assert upgrade_fails 3 'is missing, but exists on host2' 3.7
 
     assert exits_with 0 "${canary[@]}" host2 -- "$installer" "$(archive 3.7)"
-    assert log "$output"
+    log "$output"
     assert output_lacks 'is the last member'
     assert [ "$(running_version host2) $(running_version host3)" = "$(release 3.7) $(release 3.6)" ]
     assert shows_first_screen host1 'different etcd versions'
@@ -229,7 +229,7 @@ upgrade_is_refused() {
     pids=$(etcd_pids)
     assert await_idle_cluster
     assert exits_with 3 upgrade "$1"
-    assert log "$output"
+    log "$output"
     for text in "${@:2}"; do assert output_contains "$text"; done
     [ "$(etcd_pids)" = "$pids" ] || fail "a member was stopped"
 }
