@@ -5,7 +5,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>io.etcdagent</groupId>
   <artifactId>etcd-agent-parent</artifactId>
-  <version>0.7.0-SNAPSHOT</version>
+  <version>0.7.0</version>
   <packaging>pom</packaging>
   <name>etcd-agent</name>
   <description>Keeps etcd members healthy on systemd hosts and restarts them one at a time.</description>
@@ -32,7 +32,7 @@
     <maven.compiler.release>17</maven.compiler.release>
     <project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
     <!-- Reproducible builds: every archive entry gets this timestamp. -->
-    <project.build.outputTimestamp>2027-01-05T00:00:00Z</project.build.outputTimestamp>
+    <project.build.outputTimestamp>2027-01-09T00:00:00Z</project.build.outputTimestamp>
 
     <!-- The API server and gRPC share one Netty, so keep the minor version that gRPC is built against. -->
     <netty.version>4.2.22.Final</netty.version>

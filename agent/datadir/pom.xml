@@ -6,7 +6,7 @@
   <parent>
     <groupId>io.etcdagent</groupId>
     <artifactId>etcd-agent-parent</artifactId>
-    <version>0.7.0-SNAPSHOT</version>
+    <version>0.7.0</version>
     <relativePath>../../pom.xml</relativePath>
   </parent>
   <artifactId>etcd-agent-datadir</artifactId>

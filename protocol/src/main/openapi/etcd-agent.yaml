@@ -137,7 +137,7 @@ paths:
                   value: |
                     # HELP etcd_agent_build_info The version of this agent; always 1.
                     # TYPE etcd_agent_build_info gauge
-                    etcd_agent_build_info{version="0.6.0"} 1
+                    etcd_agent_build_info{version="0.7.0"} 1
                     # HELP etcd_agent_member_raft_lag_entries Number of entries by which the member lags the highest commit index.
                     # TYPE etcd_agent_member_raft_lag_entries gauge
                     etcd_agent_member_raft_lag_entries{member="etcd-1",member_id="7c37f7dc10558fae"} 0
