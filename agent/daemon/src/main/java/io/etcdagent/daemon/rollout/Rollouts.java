@@ -63,6 +63,9 @@ public final class Rollouts implements AutoCloseable {
     /** The poll interval after a failure, while a caller is waiting. */
     private static final Duration RETRY_INTERVAL = Duration.ofMillis(50);
 
+    /** How long a caller waits for the first poll that can succeed. It opens connections, and a busy host is slow at that. */
+    private static final Duration FIRST_POLL_TIMEOUT = Duration.ofSeconds(3);
+
     /** Writes are retried because they conflict with the progress updates of other agents. */
     private static final int MAX_WRITE_ATTEMPTS = 10;
 
@@ -87,6 +90,7 @@ public final class Rollouts implements AutoCloseable {
     private final DedupLogger statusLog = new DedupLogger(log);
     private final DedupLogger errorLog = new DedupLogger(log);
 
+    private volatile boolean polledAsMember;
     private volatile @Nullable String formatError;
     private volatile @Nullable String lastError = "The rollout has not been read yet.";
 
@@ -279,8 +283,11 @@ public final class Rollouts implements AutoCloseable {
      * started or the quorum has returned, {@link #lastError} is about a state that has passed.
      */
     public void retryFailedPoll(Deadline deadline) throws InterruptedException {
-        Poller.of(time, RETRY_INTERVAL)
-                .poll(deadline, this::lastError, error -> error.isEmpty() || formatError != null, error -> loop.wake());
+        Poller poller = Poller.of(time, RETRY_INTERVAL);
+        poller.poll(deadline, this::lastError, error -> error.isEmpty() || formatError != null, error -> loop.wake());
+        poller.await(
+                time.after(FIRST_POLL_TIMEOUT),
+                () -> lastError == null || polledAsMember || node.get().isEmpty());
     }
 
     /** Returns the rollouts that this host has seen, without asking etcd. */
@@ -377,6 +384,9 @@ public final class Rollouts implements AutoCloseable {
         } catch (RuntimeException e) {
             lastError = "Cannot continue the rollout because of an internal error: " + e;
             throw e;
+        }
+        if (local.isPresent()) {
+            polledAsMember = true;
         }
         return local.isPresent() ? POLL_INTERVAL : STARTUP_POLL_INTERVAL;
     }
