@@ -191,6 +191,6 @@ public final class UpgradeCheck {
                                         "etcd 3.6 would use the member list in the database file, in which "
                                                 + String.join(", ", differences) + ".")
                                 .withRemedy(
-                                        "Once all members run the latest release of etcd 3.5, restart them again to repair the list."));
+                                        "If that remains once all members run the latest release of etcd 3.5, restart them again."));
     }
 }

@@ -31,9 +31,11 @@ public final class UpgradeStopOperation extends StopOperation {
 
     private static final Duration POLL_INTERVAL = Duration.ofMillis(500);
 
-    private static final Step APPLY_SETTINGS = Step.at(
-                    Place.WHOLE_CLUSTER, "To restart the members after changing their settings", StartRollout.RESTART)
+    private static final Step RESTART_ALL = Step.at(Place.WHOLE_CLUSTER, "To restart the members", StartRollout.RESTART)
             .optional();
+
+    private static final Step APPLY_SETTINGS =
+            RESTART_ALL.withPurpose("To restart the members after changing their settings");
 
     private final UpgradeCheck check;
     private final EtcdVersion target;
@@ -51,13 +53,23 @@ public final class UpgradeStopOperation extends StopOperation {
         List<GateView> gates = new ArrayList<>(super.checkGates(stage));
         if (!stage.recordWritten()) {
             ClusterView cluster = observer.observeCluster();
-            gates.add(UpgradePath.check(target, cluster));
+            GateView path = UpgradePath.check(target, cluster);
+            gates.add(path);
             for (GateView gate : check.check(target, cluster)) {
-                boolean needsRestarts = gate.is(GateId.NO_V2_DATA) || gate.is(GateId.STORED_MEMBERS);
-                gates.add(needsRestarts ? gate.withNext(List.of(spell(APPLY_SETTINGS))) : gate);
+                gates.add(findRestarts(gate, path)
+                        .map(step -> gate.withNext(List.of(spell(step))))
+                        .orElse(gate));
             }
         }
         return gates;
+    }
+
+    /** Returns the restarts that a gate needs. Only a recent release of 3.5 repairs the stored members at its start. */
+    static Optional<Step> findRestarts(GateView gate, GateView path) {
+        if (gate.is(GateId.STORED_MEMBERS)) {
+            return Optional.of(RESTART_ALL).filter(step -> path.passed());
+        }
+        return Optional.of(APPLY_SETTINGS).filter(step -> gate.is(GateId.NO_V2_DATA));
     }
 
     /**

@@ -42,6 +42,16 @@ final class UpgradeCheckTest {
     }
 
     @Test
+    void findRestarts_storedMembersDiffer_areAdvisedOnlyOnReleaseThatRepairsThem() {
+        GateView stored = GateView.fail(GateId.STORED_MEMBERS, "A voter is a learner.");
+
+        assertTrue(UpgradeStopOperation.findRestarts(stored, GateView.fail(GateId.UPGRADE_PATH, "Too old."))
+                .isEmpty());
+        assertTrue(UpgradeStopOperation.findRestarts(stored, GateView.pass(GateId.UPGRADE_PATH, "Recent."))
+                .isPresent());
+    }
+
+    @Test
     void check_unreadableDatabase_fails(@TempDir Path directory) {
         EtcdSettings settings = EtcdSettings.of(Map.of(), "in the unit", directory);
         UpgradeCheck check = new UpgradeCheck(
