@@ -153,6 +153,8 @@ scenario_field_colleague_defragments_stopped_member() {
         flock /var/lib/etcd/default/member/snap/db sh -c "systemd-notify --ready; sleep 600"'
     assert shows_first_screen host3 'The database file of host3 is locked by another process'
     assert output_lacks 'etcd-agentctl start'
+    assert run_printed_step host3
+    assert output_contains member/snap/db
     assert exits_with 3 ctl host3 start
     assert output_contains 'Another process has locked'
     assert on_host host3 systemctl stop colleague

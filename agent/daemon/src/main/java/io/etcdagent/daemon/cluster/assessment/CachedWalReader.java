@@ -7,7 +7,6 @@ import io.etcdagent.datadir.wal.LockTable;
 import io.etcdagent.datadir.wal.WalReader;
 import io.etcdagent.datadir.wal.WalSummary;
 import io.etcdagent.protocol.Durations;
-import io.etcdagent.protocol.ShellWords;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
@@ -71,8 +70,7 @@ public final class CachedWalReader {
         }
         Path latestSegment = files.wal().resolve(segments.get(segments.size() - 1));
         if (!locks.isUnlocked(latestSegment)) {
-            throw new IOException("another process may be using it. To find the process: fuser -v "
-                    + ShellWords.quote(latestSegment));
+            throw new IOException("another process may be using it. To find the process: lslocks --notruncate");
         }
         // Failures are not cached, because their cause may disappear without any change to the files.
         cachedFingerprints = fingerprints;

@@ -324,8 +324,8 @@ final class FailureCatalog {
                     .describe("The database file of {member} is locked by another process than its etcd.")
                     .explain("etcd waits for the lock indefinitely.")
                     .nextStep(
-                            "Let a defragmentation finish, and stop any other process that has the lock. To find it",
-                            evidence -> new Shell("fuser -v " + ShellWords.quote(evidence.databaseFile())))
+                            "Stop the process that has locked etcd's data, unless it is at work, as in a defragmentation. To find it",
+                            new Shell("lslocks --notruncate"))
                     .build("Do not move or delete the file: the lock is released when the process exits."),
             failure(DiagnosisId.DATABASE_CORRUPT, FATAL)
                     .shows(Data.DAMAGED)

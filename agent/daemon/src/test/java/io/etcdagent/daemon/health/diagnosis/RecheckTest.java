@@ -58,7 +58,7 @@ final class RecheckTest {
 
             String steps = NextStep.join(fixture.steps());
 
-            assertTrue(steps.contains("fuser") && !steps.contains("ctl start"), steps);
+            assertTrue(steps.contains("lslocks") && !steps.contains("ctl start"), steps);
             assertFalse(fixture.assess().start().safe());
         }
         assertTrue(cause(stopped().recheck(Recheck.LOCKS, true)).is(DiagnosisId.DATABASE_LOCKED));
