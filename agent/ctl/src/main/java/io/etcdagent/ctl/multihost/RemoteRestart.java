@@ -192,8 +192,11 @@ final class RemoteRestart implements ClusterRestart.Login {
                 .limit(1)
                 .map(line -> line.replace(Failure.PREFIX, ""))
                 .toList());
-        if (status != ExitCode.USAGE.code() && status != SSH_ERROR) {
-            refusal = refusal.withDetail("Log in as root, or as a user who may run 'sudo etcd-agentctl restart'.");
+        // A usage error is otherwise about the command, which a plain reboot lacks.
+        if (status != SSH_ERROR
+                && (status != ExitCode.USAGE.code() || task.command().isEmpty())) {
+            refusal = refusal.withDetail(
+                    "Log in as root, or as a user who may run 'sudo etcd-agentctl restart' with any arguments.");
         }
         if (status == ExitCode.USAGE.code()
                 && !task.command().isEmpty()
