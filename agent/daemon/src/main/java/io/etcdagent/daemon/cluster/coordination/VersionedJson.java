@@ -23,7 +23,8 @@ public final class VersionedJson {
     private VersionedJson() {}
 
     public static String write(StoredFormat format, Record value) {
-        return "{\"version\":" + format.version() + ',' + Messages.toJson(value).substring(1);
+        String rest = Messages.toJson(value).substring(1);
+        return "{\"version\":" + format.version() + (rest.equals("}") ? "" : ",") + rest;
     }
 
     /**

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.api.Samples;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.Disruption;
+import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.protocol.OperationKind;
 import io.etcdagent.protocol.Phase;
 import org.junit.jupiter.api.Test;
@@ -55,5 +56,15 @@ class VersionedJsonTest {
                         CoordinationException.class,
                         () -> VersionedJson.read(text, StoredFormat.DISRUPTION, Disruption.class, "/x"))
                 .getMessage();
+    }
+
+    @Test
+    void write_noField_isValidJson() throws Exception {
+        ResultCheck.Saved empty = new ResultCheck.Saved(null);
+
+        String json = VersionedJson.write(StoredFormat.BEFORE, empty);
+
+        assertEquals("{\"version\":1}", json);
+        assertEquals(empty, VersionedJson.read(json, StoredFormat.BEFORE, ResultCheck.Saved.class, "the file"));
     }
 }
