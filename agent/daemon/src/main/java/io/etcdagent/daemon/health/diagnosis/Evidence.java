@@ -477,6 +477,7 @@ record Evidence(
                 .filter(member -> lost && stored.size() > 1)
                 .filter(member -> disk.flatMap(found -> found.data().member()).equals(Optional.of(member.id())))
                 .filter(owner -> localConfig
+                        .filter(config -> config.settings().isCertain())
                         .filter(config ->
                                 !ConfiguredMember.of(config, Optional.empty()).sharesPeerUrl(owner))
                         .isPresent())

@@ -69,8 +69,7 @@ public final class StartSafety {
         // The preflight may have checked against a cluster that has replaced the member's own, so check its own here.
         List<PreflightFinding> hazards = new ArrayList<>(HostPreflight.checkCluster(cluster));
         if (examination.dataLocked()) {
-            // etcd would wait with the file open. A defragmentation then replaces it, and etcd writes to the deleted
-            // one.
+            // etcd would wait with the file open, and keep writing to it after a defragmentation has replaced it.
             hazards.add(new PreflightFinding(
                     Kind.DATA_LOCKED,
                     "Another process has locked etcd's data, and may be about to replace the database file.",

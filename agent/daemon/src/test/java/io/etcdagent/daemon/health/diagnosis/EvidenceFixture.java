@@ -20,6 +20,7 @@ import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.NextStart;
+import io.etcdagent.daemon.etcd.settings.UncertainSettings;
 import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.etcd.tls.CertificateInfo;
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
@@ -83,6 +84,7 @@ public final class EvidenceFixture {
     private Intent intent = Intent.NONE;
     private Optional<RebuildSource> rebuildSource = Optional.empty();
     private PreflightReport preflight = PreflightReport.PASSED;
+    private boolean settingsCertain = true;
     private StartFailure startFailure = StartFailure.NONE;
     private List<String> currentLog = List.of();
     private List<String> previousLog = List.of();
@@ -274,6 +276,11 @@ public final class EvidenceFixture {
         return this;
     }
 
+    EvidenceFixture settingsUnreadable() {
+        settingsCertain = false;
+        return this;
+    }
+
     EvidenceFixture stoppedForMaintenance() {
         lastOperation = Optional.of(
                 new LastOperation(MemberState.STOPPED, OperationState.RUNNING, Phase.STOPPED, Optional.empty()));
@@ -369,7 +376,7 @@ public final class EvidenceFixture {
     private LocalMember localMember() {
         EtcdSettings settings = EtcdSettings.of(settingValues, "in /etc/default/etcd", Path.of("/var/lib/etcd-data"));
         return new LocalMember(
-                settings,
+                settingsCertain ? settings : UncertainSettings.of(settings),
                 Optional.empty(),
                 Optional.empty(),
                 Optional.empty(),

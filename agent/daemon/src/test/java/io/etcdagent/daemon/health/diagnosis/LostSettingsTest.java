@@ -50,6 +50,13 @@ final class LostSettingsTest {
                         .failure());
     }
 
+    @Test
+    void assess_fileUnreadable_blamesNoSetting() {
+        EvidenceFixture fixture = runningOnDataOf(3).setting("initial-advertise-peer-urls", "http://localhost:2380");
+
+        assertNotEquals(UNLIKE, fixture.settingsUnreadable().assess().failure());
+    }
+
     private static EvidenceFixture runningOnDataOf(int size) {
         List<Member> stored = IntStream.rangeClosed(1, size)
                 .mapToObj(number -> ClusterFixture.member(number, "m" + number, false))
