@@ -343,19 +343,14 @@ scenario_evidence_switch_of_scheme() {
 
 # etcd-io/etcd#3333, #14071
 scenario_evidence_packet_loss() {
+    assert make_leader host1
+    keeps_naming_packet_loss 5
+}
+
+# Every read needs the leader, so a few losses in a row make the cluster unavailable for a moment.
+scenario_evidence_packet_loss_at_leader() {
     assert make_leader host3
-    assert lose_packets host3 'numgen random mod 100 < 15'
-    assert mentions host2 'The network loses packets between .*host3'
-    for _ in 1 2 3 4 5 6; do
-        assert exits_with 5 ctl host2 health
-        assert output_contains 'loses packets'
-        assert output_lacks firewall
-        output=$(ctl host3 health)
-        assert output_lacks rebuild
-        sleep 3
-    done
-    assert flush_firewall host3
-    assert ends_incident
+    keeps_naming_packet_loss '[45]'
 }
 
 scenario_evidence_large_packets_lost() {
@@ -688,6 +683,24 @@ lose_packets() {
     assert in_network_of "$1" nft "add table inet test
         add chain inet test in { type filter hook input priority 0; }; add rule inet test in iifname eth0 $2 drop
         add chain inet test out { type filter hook output priority 0; }; add rule inet test out oifname eth0 $2 drop"
+}
+
+# keeps_naming_packet_loss STATUS_PATTERN
+keeps_naming_packet_loss() {
+    assert lose_packets host3 'numgen random mod 100 < 15'
+    assert mentions host2 'The network loses packets between .*host3'
+    for _ in 1 2 3 4 5 6; do
+        output=$(ctl host2 health 2>&1)
+        # shellcheck disable=SC2053 # a pattern
+        [[ $? = $1 ]] || abort "the exit status is not $1: $output"
+        assert output_contains 'loses packets'
+        assert output_lacks firewall
+        output=$(ctl host3 health)
+        assert output_lacks rebuild
+        sleep 3
+    done
+    assert flush_firewall host3
+    ends_incident
 }
 
 repeat_request() { while :; do "$@"; sleep 1; done; }
