@@ -19,7 +19,8 @@ scenario_capture_stored_data() {
     assert capture_divergence
     assert capture_recovery
     assert capture_restore
-    capture_idle_cluster
+    assert capture_idle_cluster
+    capture_damage
 }
 
 capture_maintenance() {
@@ -123,9 +124,24 @@ capture_restore() {
 }
 
 capture_idle_cluster() {
+    assert write_keys host1 /deleted 3
+    assert etcdctl_on host1 del --prefix /deleted
+    assert exits_with 0 ctl host1 undelete /deleted --yes
     assert back_up_host1
     assert await 90 on_host host1 test -e /var/lib/etcd-agent/last-good.json
     assert capture idle host1 host1
+}
+
+capture_damage() {
+    assert make_leader host1
+    assert put_repeatedly /cold cold-value-that-nobody-reads 3000
+    assert put_repeatedly /cold value-that-clients-read 500
+    assert await 30 zero_pages_in_middle host2 cold-value-that-nobody-reads
+    assert exits_with 1 ctl host2 prefixes
+    assert capture damage host2 host1
+    assert exits_with 0 ctl host2 stop --override preflight --reason 'damaged database'
+    assert exits_with 0 ctl host2 recover --accept-loss host2
+    restore_cluster_state
 }
 
 background_succeeds() {
