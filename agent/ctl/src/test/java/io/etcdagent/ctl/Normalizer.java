@@ -107,6 +107,8 @@ final class Normalizer implements UnaryOperator<String> {
                 "(?m)^  (not ready yet:|etcd: |waiting for (?!the restart lock)|retrying:|received |staged |the member is healthy;).*\\n",
                 "");
         addRule("(?m)^  > etcd-.*\\n", "");
+        // Whether the agent has measured a new cluster before its first write, which it needs to tell the age of that.
+        addRule("(?<=never compacted), in about <duration>", "");
         addRule("(\\(reported by [^,]+), [^)]+ ago\\)", "$1, <age> ago)");
     }
 

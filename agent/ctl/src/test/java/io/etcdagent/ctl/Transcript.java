@@ -1,8 +1,8 @@
 package io.etcdagent.ctl;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
-import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertIterableEquals;
 
 import java.io.IOException;
 import java.nio.file.Files;
@@ -73,7 +73,11 @@ final class Transcript {
         if (!expected.equals(actual)) {
             Path copy = Files.createDirectories(Path.of("target/golden")).resolve(file.getFileName());
             Files.writeString(copy, actual, UTF_8);
-            assertEquals(expected, actual, "the output has changed: diff " + file + " " + copy);
+            // By lines, so that the message starts with the difference: a report shows only the top of a failure.
+            assertIterableEquals(
+                    List.of(expected.split("\n", -1)),
+                    List.of(actual.split("\n", -1)),
+                    "the output has changed: diff " + file + " " + copy);
         }
     }
 }
