@@ -20,6 +20,7 @@ import io.etcdagent.daemon.config.AgentConfig;
 import io.etcdagent.daemon.config.ConfigTracker;
 import io.etcdagent.daemon.config.KeySpace;
 import io.etcdagent.daemon.config.SelfRestart;
+import io.etcdagent.daemon.config.SettingsFollower;
 import io.etcdagent.daemon.etcd.client.EtcdConnections;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.etcd.settings.SettingsSource;
@@ -188,10 +189,7 @@ public final class Agent implements AutoCloseable {
 
         // Exiting during an operation would force the next agent process to resume it.
         selfRestart = new SelfRestart(
-                configTracker,
-                settings,
-                host.unit(),
-                cluster::latestView,
+                new SettingsFollower(configTracker, settings, host.unit(), cluster::latestView),
                 host.renamed(),
                 () -> host.supervised() && operations.current().isEmpty());
         access.health().setUnitListener(selfRestart::onUnitState);

@@ -58,6 +58,8 @@ class ConfigTrackerTest {
         assertEquals(OLD_ENDPOINT, update(PID, true));
         assertEquals(NEW_ENDPOINT, update(PID + 1, false));
         assertFalse(tracker.hasMemberChanged());
+        tracker.adoptTls(List.of(NEW_ENDPOINT), Optional::empty);
+        assertEquals(tracker.initial().tls(), tracker.tlsInUse());
     }
 
     @Test
