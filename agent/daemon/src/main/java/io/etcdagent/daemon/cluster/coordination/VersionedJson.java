@@ -14,7 +14,7 @@ import java.util.regex.Pattern;
  */
 public final class VersionedJson {
 
-    private static final Pattern VERSION_FIELD = Pattern.compile("\"version\"\\s*:\\s*\\d+\\s*,");
+    private static final Pattern VERSION_FIELD = Pattern.compile("\"version\"\\s*:\\s*\\d+\\s*,?");
 
     /** A value's version, which is read first. It is boxed, because a missing {@code int} would be read as 0. */
     @Json

@@ -66,5 +66,6 @@ class VersionedJsonTest {
 
         assertEquals("{\"version\":1}", json);
         assertEquals(empty, VersionedJson.read(json, StoredFormat.BEFORE, ResultCheck.Saved.class, "the file"));
+        assertEquals(empty, VersionedJson.readStrict(json, StoredFormat.BEFORE, ResultCheck.Saved.class, "the file"));
     }
 }
