@@ -62,7 +62,7 @@ final class Assessor {
         Data data = assessor.data();
         Membership membership = assessor.membership(data);
         Optional<Match> cause = assessor.cause();
-        boolean locked = evidence.dataLocked().isMet();
+        boolean locked = DiskEvidence.dataLocked(evidence).isMet();
         return new Assessment(
                 new Host(
                         evidence.node(),
@@ -337,7 +337,8 @@ final class Assessor {
         }
         boolean severe = match.failure().severity().compareTo(Severity.BLOCKING) <= 0;
         // A stopped member is started even if the agent cannot query the others.
-        boolean couldStart = evidence.isUnitInactive() && !evidence.dataLocked().isMet();
+        boolean couldStart =
+                evidence.isUnitInactive() && !DiskEvidence.dataLocked(evidence).isMet();
         boolean measured = match.proven() && (match.failure().severity() == Severity.FATAL || !couldStart);
         return severe && (measured || cause().equals(Optional.of(match))) ? Urgency.BLOCKING : Urgency.MINOR;
     }

@@ -3,21 +3,25 @@ package io.etcdagent.daemon.health.diagnosis;
 import static java.lang.Long.toUnsignedString;
 
 import io.etcdagent.daemon.cluster.assessment.LocalData;
+import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.view.ClusterView;
 import io.etcdagent.daemon.cluster.view.ClusterView.ClusterMismatch;
 import io.etcdagent.daemon.cluster.view.ClusterView.DataLoss;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
+import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Claim;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
 import io.etcdagent.daemon.cluster.view.HighWaterMarks.Marks;
 import io.etcdagent.daemon.cluster.view.Rollback;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.ClusterId;
+import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.health.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.datadir.wal.WalCorruption;
 import io.etcdagent.datadir.wal.WalCorruption.Kind;
@@ -378,5 +382,41 @@ record DiskEvidence(
 
     private static long commitIndex(MemberObservation observation) {
         return observation.status().map(MemberStatus::raftIndex).orElse(0L);
+    }
+
+    /**
+     * Returns the member that owns the data, if that has peers and etcd runs with none of its peer URLs. An agent that has
+     * never seen the cluster then finds it neither in the data nor in the settings.
+     */
+    static Optional<Member> findOwnerAtOtherUrl(Evidence evidence) {
+        List<Member> stored = evidence.context()
+                .rebuildSource()
+                .map(RebuildSource::storedMembers)
+                .orElse(List.of());
+        Optional<ConfiguredMember> configured = evidence.localConfig()
+                .filter(config -> config.settings().isCertain())
+                .map(config -> ConfiguredMember.of(config, Optional.empty()));
+        boolean knowsNoPeer = evidence.cluster().members().isEmpty()
+                && evidence.cluster().missingInitialPeers().isEmpty();
+        if (!knowsNoPeer || !evidence.observation().isEtcdRunning() || stored.size() <= 1 || configured.isEmpty()) {
+            return Optional.empty();
+        }
+        Optional<MemberId> owner = evidence.disk().flatMap(disk -> disk.data().member());
+        return stored.stream()
+                .filter(member -> owner.equals(Optional.of(member.id())))
+                .filter(member -> !configured.get().sharesPeerUrl(member))
+                .findFirst();
+    }
+
+    static ConditionResult settingsUnlikeData(Evidence evidence) {
+        return ConditionResult.metIfPresent(findOwnerAtOtherUrl(evidence).map(owner -> evidence.describeUnit()));
+    }
+
+    /** Met if a process holds the lock on the data while etcd is down, as etcdutl does. */
+    static ConditionResult dataLocked(Evidence evidence) {
+        return ConditionResult.of(
+                evidence.observation().unitMatches(UnitState::isDown)
+                        && evidence.present().stillHolds(Recheck.LOCKS).isMet(),
+                "etcd is down, so the lock is not its own.");
     }
 }

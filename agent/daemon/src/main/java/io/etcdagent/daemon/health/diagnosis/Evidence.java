@@ -1,7 +1,6 @@
 package io.etcdagent.daemon.health.diagnosis;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment.Intent;
-import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.view.ClusterSentences;
 import io.etcdagent.daemon.cluster.view.ClusterView;
@@ -461,39 +460,6 @@ record Evidence(
                         && view.otherClusters().isEmpty())
                 .filter(move -> node.spelling().supervisor() == Supervisor.SYSTEMD)
                 .map(PeerUrlChange::describe));
-    }
-
-    /**
-     * Returns the member that owns the data, if that has peers and etcd runs with none of its peer URLs. An agent that has
-     * never seen the cluster then finds it neither in the data nor in the settings.
-     */
-    Optional<Member> findOwnerAtOtherUrl() {
-        List<Member> stored =
-                context.rebuildSource().map(RebuildSource::storedMembers).orElse(List.of());
-        boolean lost = cluster().members().isEmpty()
-                && cluster().missingInitialPeers().isEmpty()
-                && observation.isEtcdRunning();
-        return stored.stream()
-                .filter(member -> lost && stored.size() > 1)
-                .filter(member -> disk.flatMap(found -> found.data().member()).equals(Optional.of(member.id())))
-                .filter(owner -> localConfig
-                        .filter(config -> config.settings().isCertain())
-                        .filter(config ->
-                                !ConfiguredMember.of(config, Optional.empty()).sharesPeerUrl(owner))
-                        .isPresent())
-                .findFirst();
-    }
-
-    ConditionResult settingsUnlikeData() {
-        return ConditionResult.metIfPresent(findOwnerAtOtherUrl().map(owner -> describeUnit()));
-    }
-
-    /** Met if a process holds the lock on the data while etcd is down, as etcdutl does. */
-    ConditionResult dataLocked() {
-        return ConditionResult.of(
-                observation.unitMatches(UnitState::isDown)
-                        && present.stillHolds(Recheck.LOCKS).isMet(),
-                "etcd is down, so the lock is not its own.");
     }
 
     /** Met if the agent, or the command of its client, works on the member. */

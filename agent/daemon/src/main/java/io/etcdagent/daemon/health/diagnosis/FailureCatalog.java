@@ -320,7 +320,7 @@ final class FailureCatalog {
                     .logPatterns("db file is flocked by another process, or taking too long")
                     .logPatterns("another etcd process is using \"\" and holds the file lock")
                     .logPatterns("fileutil: file already locked")
-                    .provenBy(Evidence::dataLocked, not(Evidence::workInProgress))
+                    .provenBy(DiskEvidence::dataLocked, not(Evidence::workInProgress))
                     .describe("The database file of {member} is locked by another process than its etcd.")
                     .explain("etcd waits for the lock indefinitely.")
                     .nextStep(
@@ -496,7 +496,7 @@ final class FailureCatalog {
                     .explain("The members dial only the URLs on that list, and changing it takes a quorum.")
                     .build("Do not wipe a member or use --force-new-cluster by hand: the data is intact."),
             failure(DiagnosisId.SETTINGS_UNLIKE_DATA, BLOCKING)
-                    .provenBy(Evidence::settingsUnlikeData)
+                    .provenBy(DiskEvidence::settingsUnlikeData)
                     .describe(FailureCatalog::describeSettingsUnlikeData)
                     .explain("Its peers dial only the URL on the member list.")
                     .build(DO_NOT_REPLACE_FOR_SETTINGS),
@@ -856,7 +856,7 @@ final class FailureCatalog {
     }
 
     private static String describeSettingsUnlikeData(Evidence evidence) {
-        return evidence.findOwnerAtOtherUrl()
+        return DiskEvidence.findOwnerAtOtherUrl(evidence)
                 .map(owner -> {
                     SourcedValue<List<URI>> urls =
                             evidence.localConfig().orElseThrow().settings().urls("initial-advertise-peer-urls");

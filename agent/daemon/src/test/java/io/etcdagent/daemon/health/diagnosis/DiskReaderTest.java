@@ -147,7 +147,7 @@ final class DiskReaderTest {
 
     /** Diagnoses a stopped member with the given high-water mark. */
     private DiagnosisReport diagnoseStoppedMember(long highWaterIndex) {
-        Evidence evidence = EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
+        Evidence evidence = EvidenceFixture.down(3, EvidenceFixture.STOPPED)
                 .highWaterMark(TERM, highWaterIndex)
                 .evidence();
         return new EvidenceCollector(
@@ -298,7 +298,7 @@ final class DiskReaderTest {
     }
 
     private static EvidenceFixture stopped() {
-        return EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+        return EvidenceFixture.down(3, EvidenceFixture.STOPPED);
     }
 
     @Test

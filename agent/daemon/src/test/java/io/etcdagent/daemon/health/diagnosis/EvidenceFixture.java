@@ -60,6 +60,9 @@ public final class EvidenceFixture {
     static final Instant NOW = Instant.parse("2026-11-27T03:00:00Z");
     static final LocalData PRESENT = new LocalData(LocalData.State.PRESENT, Optional.empty(), Optional.empty());
     static final Path DATA = Path.of("/var/lib/etcd");
+    static final UnitState STOPPED = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
+    static final UnitState WAITING = new UnitState(
+            ActiveState.ACTIVATING, "start", Optional.of("run"), Optional.of(NOW), 42, ServiceResult.SUCCESS, 0, 0);
     private static final long AMPLE_FREE_BYTES = 50_000_000_000L;
 
     private final ClusterFixture cluster;

@@ -1,5 +1,7 @@
 package io.etcdagent.daemon.health.diagnosis;
 
+import static io.etcdagent.daemon.health.diagnosis.EvidenceFixture.STOPPED;
+import static io.etcdagent.daemon.health.diagnosis.EvidenceFixture.WAITING;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
@@ -13,7 +15,6 @@ import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
-import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
@@ -33,16 +34,6 @@ import org.junit.jupiter.params.provider.ValueSource;
 final class FirstStartTest {
 
     private static final UnitState FAILED = EvidenceFixture.unit(ActiveState.FAILED, "failed", "exit-code", 1, 0);
-    private static final UnitState STOPPED = EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
-    private static final UnitState WAITING = new UnitState(
-            ActiveState.ACTIVATING,
-            "start",
-            Optional.of("run"),
-            Optional.of(EvidenceFixture.NOW),
-            42,
-            ServiceResult.SUCCESS,
-            0,
-            0);
     private static final LocalData FOREIGN =
             new LocalData(LocalData.State.PRESENT, Optional.of(new ClusterId(5)), Optional.of(new MemberId(6)));
 

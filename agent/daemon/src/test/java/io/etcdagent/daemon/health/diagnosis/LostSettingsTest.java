@@ -7,8 +7,6 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.etcd.model.Member;
-import io.etcdagent.daemon.host.systemd.ServiceResult;
-import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
@@ -61,16 +59,7 @@ final class LostSettingsTest {
         List<Member> stored = IntStream.rangeClosed(1, size)
                 .mapToObj(number -> ClusterFixture.member(number, "m" + number, false))
                 .toList();
-        UnitState starting = new UnitState(
-                UnitState.ActiveState.ACTIVATING,
-                "start",
-                Optional.of("run"),
-                Optional.of(EvidenceFixture.NOW),
-                42,
-                ServiceResult.SUCCESS,
-                0,
-                0);
-        return EvidenceFixture.down(3, starting)
+        return EvidenceFixture.down(3, EvidenceFixture.WAITING)
                 .cluster(cluster -> cluster.noMemberList().local(Optional.empty()))
                 .storedData(new LocalData(
                         LocalData.State.PRESENT,

@@ -3,7 +3,6 @@ package io.etcdagent.daemon.health.diagnosis;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
-import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
 import io.etcdagent.protocol.DiagnosisReport;
 import io.etcdagent.protocol.Reason;
@@ -28,9 +27,8 @@ final class PreflightDiagnosisTest {
         "wiped, SETTINGS_REJECTED, preflight wiped, FIX_MANUALLY"
     })
     void diagnose_addsOnlyUnexplainedPreflightFindings(String state, Kind kind, String expected, RepairAction action) {
-        EvidenceFixture fixture = state.equals("healthy")
-                ? EvidenceFixture.of(3)
-                : EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+        EvidenceFixture fixture =
+                state.equals("healthy") ? EvidenceFixture.of(3) : EvidenceFixture.down(3, EvidenceFixture.STOPPED);
         if (state.equals("wiped")) {
             fixture.disk(EvidenceFixture.diskWithoutData(DirectoryState.EMPTY));
         }

@@ -145,8 +145,7 @@ final class QuotationTest {
                 "etcd.service - etcd was skipped because of an unmet condition check (ConditionPathExists=/x)."
             })
     void diagnose_skippedStart_isQuotedUnlessEtcdHasRunSince(String line) {
-        EvidenceFixture stopped =
-                EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+        EvidenceFixture stopped = EvidenceFixture.down(3, EvidenceFixture.STOPPED);
 
         assertEquals(line, cause(stopped.systemdSays(List.of(), line)).logLine());
         assertNull(cause(stopped.systemdSays(List.of(), line, "Stopped etcd.service."))

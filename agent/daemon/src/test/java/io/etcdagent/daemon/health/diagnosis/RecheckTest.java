@@ -73,7 +73,7 @@ final class RecheckTest {
     }
 
     private static EvidenceFixture stopped() {
-        return EvidenceFixture.down(3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0));
+        return EvidenceFixture.down(3, EvidenceFixture.STOPPED);
     }
 
     @Test

@@ -10,7 +10,6 @@ import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.health.diagnosis.DiskEvidence.DirectoryState;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
-import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Step;
@@ -46,9 +45,8 @@ final class UndoAdviceTest {
     /** No setting makes data differ, and the start after the undoing would serve that data. */
     @Test
     void plan_suspectDataBesideChange_neitherUndoesNorStarts() {
-        EvidenceFixture stopped = EvidenceFixture.down(
-                        3, EvidenceFixture.unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
-                .storedCorruptAlarm();
+        EvidenceFixture stopped =
+                EvidenceFixture.down(3, EvidenceFixture.STOPPED).storedCorruptAlarm();
         EvidenceFixture rejected = EvidenceFixture.crashLooping(3, 1)
                 .withLog("{\"level\":\"fatal\",\"msg\":\"checkInitialHashKV failed\"}");
 
