@@ -51,12 +51,8 @@ public record DataInspector(
         if (target.quorum() != Quorum.SERVING) {
             return UniqueWrites.possible("they cannot be compared without a quorum");
         }
-        if (target.localMember().filter(target::isDiverged).isPresent()) {
-            // A transaction can have succeeded on this member alone.
-            return UniqueWrites.possible("its data differs from theirs");
-        }
         if (target.isLocalMemberServing()) {
-            return UniqueWrites.NONE;
+            return UniqueWrites.ofDivergence(target).orElse(UniqueWrites.NONE);
         }
         MemberList list = target.members().orElseThrow();
         List<URI> peerUrls = config.get().map(LocalMember::peerUrls).orElse(List.of());

@@ -54,8 +54,20 @@ public record UniqueWrites(Level level, String evidence) {
         return new UniqueWrites(Level.CERTAIN, "This host has writes that the cluster lacks: " + reason + ".");
     }
 
+    /** Empty unless the local member has diverged. A transaction can then have succeeded on it alone. */
+    static Optional<UniqueWrites> ofDivergence(ClusterView target) {
+        return target.localMember().filter(target::isDiverged).map(member -> possible("its data differs from theirs"));
+    }
+
     static UniqueWrites of(DataContents data, HealthObservation host, Target target) {
         ClusterView own = host.cluster();
+        boolean unused = data.database().filter(Database::unused).isPresent();
+        // The finding stands until the member is replaced, so it outlives a wiped disk.
+        boolean wiped = data.owner().isAbsent() && unused;
+        Optional<UniqueWrites> diverged = ofDivergence(target.view());
+        if (diverged.isPresent() && !wiped) {
+            return diverged.get();
+        }
         if (data.owner().isUnreadable()) {
             return possible("its WAL is unreadable");
         }
@@ -63,7 +75,6 @@ public record UniqueWrites(Level level, String evidence) {
                 && (own.clusterMismatch().isPresent() || own.localStatus().isPresent())) {
             return possible("etcd is running without its files");
         }
-        boolean unused = data.database().filter(Database::unused).isPresent();
         UniqueWrites result = NONE;
         if (!unused) {
             boolean stopped = host.unit().filter(unit -> unit.mainPid() == 0).isPresent();

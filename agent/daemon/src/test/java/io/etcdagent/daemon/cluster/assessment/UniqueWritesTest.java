@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.etcdagent.daemon.cluster.coordination.Keys;
+import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
@@ -19,6 +21,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
 import org.junit.jupiter.api.BeforeEach;
@@ -64,6 +67,17 @@ final class UniqueWritesTest {
         assertLevel(NONE);
         saveDatabase(new byte[100]);
         assertLevel(NONE);
+        FileTree.delete(directory.resolve("member"));
+        assertLevel(NONE);
+    }
+
+    @Test
+    void divergedMember_isPossibleWhileAnyDataIsLeft() throws IOException {
+        cluster.finding(Finding.of(
+                Symptom.DIVERGED, ClusterFixture.id(1), List.of(ClusterFixture.id(2), ClusterFixture.id(3))));
+        assertLevel(POSSIBLE);
+        FileTree.delete(directory.resolve("member/wal"));
+        assertLevel(POSSIBLE);
         FileTree.delete(directory.resolve("member"));
         assertLevel(NONE);
     }
