@@ -135,7 +135,7 @@ case_db_history() {
     on_host host1 sh -c 'export ETCDCTL_API=3 ETCDCTL_ENDPOINTS=http://'$address':2379
         for i in 1 2 3 4 5; do etcdctl put /svc/node$i up; done
         value=$(head -c 20000 /dev/zero | tr "\\0" x); for i in $(seq 100); do etcdctl put /svc/heartbeat "$i$value"; done' >/dev/null
-    expect_output "prefixes --file: names the key with the most history, and where to find the steps" '1.9 MiB +1  /svc/heartbeat.*etcd-agentctl prefixes' \
+    expect_output "prefixes --file: names the key with the most history, and where to find the steps" '1.9 MiB +1 +100  /svc/heartbeat.*etcd-agentctl prefixes' \
         etcd-agentctl prefixes --file /var/lib/etcd/default/member/snap/db
 }
 
