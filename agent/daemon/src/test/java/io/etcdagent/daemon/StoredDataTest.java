@@ -11,7 +11,9 @@ import com.google.gson.JsonElement;
 import com.google.gson.JsonNull;
 import com.google.gson.JsonParser;
 import io.etcdagent.daemon.backup.BackupFiles;
+import io.etcdagent.daemon.backup.BackupNotes;
 import io.etcdagent.daemon.backup.LatestBackupTracker;
+import io.etcdagent.daemon.cluster.assessment.KnownDamage;
 import io.etcdagent.daemon.cluster.assessment.RebuildRecord;
 import io.etcdagent.daemon.cluster.coordination.CoordinationException;
 import io.etcdagent.daemon.cluster.coordination.DisruptionRecord;
@@ -37,6 +39,7 @@ import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.time.SystemTime;
 import io.etcdagent.daemon.host.time.Time;
 import io.etcdagent.daemon.operation.comparison.DependentServices;
+import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.daemon.operation.engine.OperationHistory;
 import io.etcdagent.daemon.operation.engine.StoredOperations;
 import io.etcdagent.daemon.operation.preflight.MemberSetup;
@@ -53,6 +56,7 @@ import io.etcdagent.daemon.rollout.StoredRollouts;
 import io.etcdagent.daemon.space.DiskSpaceReports;
 import io.etcdagent.daemon.testing.FakeUnit;
 import io.etcdagent.daemon.testing.TestConnections;
+import io.etcdagent.daemon.undelete.UndeleteHistory;
 import io.etcdagent.protocol.AgentView;
 import io.etcdagent.protocol.HistoryEntry;
 import io.etcdagent.protocol.IncidentKind;
@@ -141,6 +145,10 @@ class StoredDataTest {
             new Format("state/dependents.json", StoredFormat.DEPENDENTS, DependentServices.SavedServices.class),
             new Format("state/divergence.json", StoredFormat.DIVERGENCE, DivergenceDetector.Saved.class),
             new Format("state/last-good.json", StoredFormat.LAST_GOOD, MemberSetup.class),
+            new Format("state/undeletes.json", StoredFormat.UNDELETE_HISTORY, UndeleteHistory.SavedUndeletes.class),
+            new Format("state/backups.json", StoredFormat.BACKUP_NOTES, BackupNotes.Saved.class),
+            new Format("state/before.json", StoredFormat.BEFORE, ResultCheck.Saved.class),
+            new Format("state/damage.json", StoredFormat.DAMAGE, KnownDamage.Damage.class),
             new Format("state/rebuild.json", StoredFormat.REBUILD_FILE, RebuildRecord.class),
             new Format(
                     "data/staged-by-etcd-agent/manifest.json",
@@ -189,7 +197,7 @@ class StoredDataTest {
             contents(CAPTURES.resolve(moment)).forEach(stored -> names.add(stored.getKey()));
         }
 
-        assertTrue(releases().containsAll(List.of("0.5.0", "0.6.0")));
+        assertTrue(releases().containsAll(List.of("0.5.0", "0.6.0", "0.7.0")));
         assertEquals(
                 List.of(),
                 Stream.concat(FORMATS.stream().map(Format::names), UNVERSIONED.stream())
