@@ -63,6 +63,12 @@ record PresentPace(DatabaseHistory history) {
                     sortedPaces(steps, Sample::revision)[STEPS / 2]);
         }
 
+        /** Takes the fastest growth of the keys, because the end of a deletion must not look like new keys. */
+        static Load baselineOf(List<Step> steps) {
+            Load load = of(steps);
+            return new Load(load.bytes, Math.max(0, sortedPaces(steps, Sample::keys)[STEPS - 1]), load.writes);
+        }
+
         /** Returns the bytes of what has come on top of an earlier load, if that is new keys, or else 0. */
         double bytesOfNewKeysBeyond(Load earlier) {
             double addedKeys = keys - earlier.keys;
@@ -100,7 +106,7 @@ record PresentPace(DatabaseHistory history) {
         Stream<Load> earlier = IntStream.rangeClosed(1, INTERVALS_TO_OUTLAST)
                 .mapToObj(count -> findSteps(MIN_COMPACTION_INTERVAL.multipliedBy(count), STEP, STEPS))
                 .filter(found -> !found.isEmpty())
-                .map(Load::of);
+                .map(Load::baselineOf);
         return Stream.concat(isGrowing ? Stream.of(Load.NONE) : Stream.empty(), earlier)
                 .mapToDouble(Load.of(steps)::bytesOfNewKeysBeyond)
                 .max()

@@ -61,6 +61,15 @@ class PresentPaceTest {
             return warnedAfter;
         }
 
+        /** Deletes a prefix each minute, which takes one revision. */
+        void deleteKeysFor(int minutes) {
+            for (int minute = 0; minute < minutes; minute++) {
+                keys -= 100_000;
+                revision++;
+                write(1, 0, 1);
+            }
+        }
+
         private long usedBytes() {
             return 1024 * (keys + overwrites - compactedOverwrites);
         }
@@ -141,6 +150,29 @@ class PresentPaceTest {
         database.fileBytes = 0;
 
         assertEquals(NEVER, database.write(180, 0, 8));
+    }
+
+    /** Keys that no longer vanish are no new keys. */
+    @ParameterizedTest
+    @CsvSource({"1, 0", "4, 0", "1, 750", "4, 750"})
+    void timeUntil_overwritesAfterMassDeletion_staysSilent(int minutesOfDeletion, long tinyKeysPerQuarter) {
+        Database database = new Database(5);
+        database.tinyKeysPerQuarter = tinyKeysPerQuarter;
+        database.write(1, 400, 0);
+        database.write(30, 0, 1);
+        database.deleteKeysFor(minutesOfDeletion);
+
+        assertEquals(NEVER, database.write(30, 0, 20));
+    }
+
+    @Test
+    void timeUntil_newKeysAfterMassDeletion_warnsWithinFourMinutes() {
+        Database database = new Database(5);
+        database.write(1, 400, 0);
+        database.write(30, 0, 10);
+        database.deleteKeysFor(1);
+
+        assertTrue(database.write(8, 40, 0) <= 4);
     }
 
     @Test
