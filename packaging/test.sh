@@ -11,7 +11,7 @@ usage: bash packaging/test.sh [--ci | --all]
        bash packaging/test.sh --list
 
 Installs missing tools, builds everything, and runs the same tests as "mvn verify": the unit tests, a sample of every
-simulation, and the main tasks with a real etcd 3.5. Only the installation needs privileges. It takes about 5 minutes
+simulation, and the main tasks with a real etcd 3.5. Only the installation needs privileges. It takes about 6 minutes
 on two CPUs.
 
   --ci         then run the slower Java tests and further seeds, the static checks, the quickstart, and the JVM package
