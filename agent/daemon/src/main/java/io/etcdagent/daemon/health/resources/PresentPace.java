@@ -103,12 +103,15 @@ record PresentPace(DatabaseHistory history) {
         List<Step> interval = findSteps(Duration.ZERO, MIN_COMPACTION_INTERVAL, 1);
         // A file that has leveled off shows that its load as a whole is not new keys.
         boolean isGrowing = interval.isEmpty() || interval.get(0).perSecond(Sample::fileBytes) > 0;
+        Load present = Load.of(steps);
         Stream<Load> earlier = IntStream.rangeClosed(1, INTERVALS_TO_OUTLAST)
                 .mapToObj(count -> findSteps(MIN_COMPACTION_INTERVAL.multipliedBy(count), STEP, STEPS))
                 .filter(found -> !found.isEmpty())
+                // A load with more writes than the present one has ended, so nothing has come on top of it.
+                .filter(found -> sortedPaces(found, Sample::revision)[STEPS - 1] < present.writes)
                 .map(Load::baselineOf);
         return Stream.concat(isGrowing ? Stream.of(Load.NONE) : Stream.empty(), earlier)
-                .mapToDouble(Load.of(steps)::bytesOfNewKeysBeyond)
+                .mapToDouble(present::bytesOfNewKeysBeyond)
                 .max()
                 .orElse(0);
     }

@@ -29,6 +29,7 @@ class PresentPaceTest {
         private long fileBytes;
         private long overwrites;
         private long tinyKeysPerQuarter;
+        private long tinyOverwritesPerQuarter;
         private long tinyKeys;
         private long compactedOverwrites;
         private long nextCompactedOverwrites;
@@ -44,7 +45,7 @@ class PresentPaceTest {
                 keys += 256L * newMib;
                 overwrites += 256L * overwrittenMib;
                 tinyKeys += tinyKeysPerQuarter;
-                revision += 256L * (newMib + overwrittenMib) + tinyKeysPerQuarter;
+                revision += 256L * (newMib + overwrittenMib) + tinyKeysPerQuarter + tinyOverwritesPerQuarter;
                 fileBytes = Math.max(fileBytes, usedBytes());
                 if (++quarters % (4L * compactionMinutes) == 0) {
                     compactRevision = nextCompactRevision;
@@ -173,6 +174,32 @@ class PresentPaceTest {
         database.deleteKeysFor(1);
 
         assertTrue(database.write(8, 40, 0) <= 4);
+    }
+
+    /** The present load has taken the place of the burst, so it is not on top of it. */
+    @ParameterizedTest
+    @CsvSource({"3, 20000, 10", "3, 20000, 750", "10, 6000, 100", "40, 50000, 1"})
+    void timeUntil_overwritesAndFewNewKeysAfterBurstOfSmallWrites_staysSilent(
+            int minutesOfBurst, long writesPerQuarter, long tinyKeysPerQuarter) {
+        Database database = databaseAfterBurst(minutesOfBurst, writesPerQuarter);
+        database.tinyKeysPerQuarter = tinyKeysPerQuarter;
+
+        assertEquals(NEVER, database.write(30, 0, 20));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"3, 0", "3, 1", "40, 1"})
+    void timeUntil_newKeysAfterBurstOfSmallWrites_warnsWithinFourMinutes(int minutesOfBurst, int overwrittenMib) {
+        assertTrue(databaseAfterBurst(minutesOfBurst, 50_000).write(8, 40, overwrittenMib) <= 4);
+    }
+
+    private static Database databaseAfterBurst(int minutes, long writesPerQuarter) {
+        Database database = new Database(5);
+        database.write(30, 0, 1);
+        database.tinyOverwritesPerQuarter = writesPerQuarter;
+        database.write(minutes, 0, 1);
+        database.tinyOverwritesPerQuarter = 0;
+        return database;
     }
 
     @Test
