@@ -21,6 +21,12 @@ class DisasterSimulationTest {
         Scheduler.runSample(6, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
     }
 
+    /** Two rolled-back members elect a leader with a shorter log than the third has, and then one of them is wiped. */
+    @Test
+    void leaderWithShorterLogAndNoOtherVoter_isRepaired() {
+        Scheduler.run(142002370, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
+    }
+
     @Test
     @Tag("ci")
     void randomSchedule_preservesGuaranteesAndIsRepaired() {

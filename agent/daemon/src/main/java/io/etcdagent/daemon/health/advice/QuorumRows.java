@@ -10,6 +10,7 @@ import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.ClusterView.OtherCluster;
 import io.etcdagent.daemon.cluster.view.ConfiguredMember;
 import io.etcdagent.daemon.cluster.view.Finding;
+import io.etcdagent.daemon.cluster.view.HighWaterMarks.Mark;
 import io.etcdagent.daemon.cluster.view.Liveness;
 import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
@@ -277,7 +278,7 @@ final class QuorumRows extends Rows {
 
         if (!gates.rebuild(latest.or(state::member)).isEmpty()) {
             // The voters that stand in the way are stopped only if none of them can be serving clients.
-            if (target.observations().stream().anyMatch(MemberObservation::isReady)) {
+            if (target.observations().stream().anyMatch(MemberObservation::isReady) && !isLeaderStuck()) {
                 return rebuildWithoutStop();
             }
             List<Member> running = target.members().orElseThrow().voters().stream()
@@ -291,6 +292,19 @@ final class QuorumRows extends Rows {
                             .on(hosts(running)));
         }
         return steps.stream().map(step -> step.onlyIf(Condition.QUORUM_LOST)).toList();
+    }
+
+    /**
+     * Returns whether the leader has still not committed what was durable here before a long outage. It was elected with
+     * a shorter log after a rollback. Overload cannot explain that, and no member serves under such a leader.
+     */
+    private boolean isLeaderStuck() {
+        Mark durable = target.localId().map(target.marks().observed()::get).orElse(Mark.NONE);
+        List<MemberStatus> leaders =
+                target.statuses().filter(MemberStatus::isLeader).toList();
+        return isStalled()
+                && !leaders.isEmpty()
+                && leaders.stream().allMatch(leader -> Long.compareUnsigned(leader.raftIndex(), durable.index()) < 0);
     }
 
     /**

@@ -109,4 +109,29 @@ final class LongOutageAdviceTest {
         assertOffersRebuild(expected, fixture);
         assertTrue(fixture.steps().stream().noneMatch(step -> step.is(Control.STOP)));
     }
+
+    /** All members that run follow the leader. One that has the index 100 or more may only be overloaded. */
+    @ParameterizedTest
+    @CsvSource({
+        "3, 2, 99, 5, true",
+        "3, 3, 20, 5, true",
+        "5, 3, 20, 60, true",
+        "3, 2, 99, 4, false",
+        "3, 2, 100, 60, false",
+        "3, 3, 500, 60, false"
+    })
+    void plan_leaderStaysBehindWhatWasDurableHere_offersStopAndRebuild(
+            int size, int running, long committed, int minutes, boolean expected) {
+        EvidenceFixture fixture = EvidenceFixture.down(size, STARTING)
+                .rebuildSource(new RebuildSource(Optional.empty(), 9))
+                .highWaterMark(1, 100)
+                .cluster(cluster -> {
+                    cluster.reachable(1).committed(committed).listAge(Duration.ofMinutes(minutes));
+                    IntStream.rangeClosed(1, running).forEach(cluster::readFails);
+                    IntStream.rangeClosed(1 + running, size).forEach(cluster::unreachable);
+                });
+
+        assertOffersRebuild(expected, fixture);
+        assertEquals(expected, fixture.steps().stream().anyMatch(step -> step.is(Control.STOP)));
+    }
 }
