@@ -18,6 +18,7 @@ import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.health.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.systemd.LogLine;
@@ -393,18 +394,18 @@ record DiskEvidence(
                 .rebuildSource()
                 .map(RebuildSource::storedMembers)
                 .orElse(List.of());
-        Optional<ConfiguredMember> configured = evidence.localConfig()
-                .filter(config -> config.settings().isCertain())
-                .map(config -> ConfiguredMember.of(config, Optional.empty()));
+        Optional<LocalMember> config =
+                evidence.localConfig().filter(local -> local.settings().isCertain());
         boolean knowsNoPeer = evidence.cluster().members().isEmpty()
                 && evidence.cluster().missingInitialPeers().isEmpty();
-        if (!knowsNoPeer || !evidence.observation().isEtcdRunning() || stored.size() <= 1 || configured.isEmpty()) {
+        if (!knowsNoPeer || !evidence.observation().isEtcdRunning() || stored.size() <= 1 || config.isEmpty()) {
             return Optional.empty();
         }
+        ConfiguredMember configured = ConfiguredMember.of(config.get(), Optional.empty());
         Optional<MemberId> owner = evidence.disk().flatMap(disk -> disk.data().member());
         return stored.stream()
                 .filter(member -> owner.equals(Optional.of(member.id())))
-                .filter(member -> !configured.get().sharesPeerUrl(member))
+                .filter(member -> !configured.sharesPeerUrl(member))
                 .findFirst();
     }
 
