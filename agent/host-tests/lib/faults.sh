@@ -79,3 +79,6 @@ flood_log() {
 }
 
 clear_journal() { on_host_quietly "$1" journalctl --rotate && on_host_quietly "$1" journalctl --vacuum-size=1; }
+
+# take_port HOST PORT: the units intruder.socket and intruder.service then accept connections there, and answer none.
+take_port() { on_host "$1" systemd-run -q --unit=intruder --socket-property=ListenStream="$2" sleep infinity; }

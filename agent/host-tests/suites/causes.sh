@@ -230,6 +230,23 @@ scenario_cause_is_successor_at_new_address() {
     assert hashes_are_equal
 }
 
+# Without the agent on host3, only the state of its ports tells the others that no firewall is to blame.
+scenario_cause_is_process_on_port() {
+    expected_down=(host3)
+    assert make_leader host1
+    assert on_host host3 systemctl stop etcd-agent etcd
+    assert take_port host3 2379
+    assert shows_first_screen host1 'no other process, has its ports on host3'
+    assert on_host host3 systemctl stop intruder.socket intruder.service
+    assert take_port host3 2380
+    assert shows_first_screen host1 'run on host3: etcd-agentctl health'
+    # A refusal is reported after ten seconds.
+    assert exits_with 1 await 20 health_mentions host1 firewall
+    assert on_host host3 systemctl stop intruder.socket intruder.service
+    assert on_host host3 systemctl start etcd etcd-agent
+    assert await_idle_cluster
+}
+
 # --- Fixtures --------------------------------------------------------------------------------------
 
 # Stops the agent, and makes it as ignorant of the last working setup as one that is installed afterward.

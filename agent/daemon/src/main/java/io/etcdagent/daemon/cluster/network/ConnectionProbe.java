@@ -396,7 +396,9 @@ public final class ConnectionProbe {
                     ? Optional.empty()
                     : switch (connections.probePort(endpoint, TcpStatistics.FIRST_ANSWER)) {
                         case OPEN -> Optional.empty();
-                        case REFUSED -> finding(Symptom.REFUSED, target, cluster);
+                        case REFUSED ->
+                            finding(Symptom.REFUSED, target, cluster)
+                                    .filter(refusal -> !isPeerPortMute(target.member(), cluster));
                         case UNKNOWN -> finding(Symptom.UNREACHABLE, target, cluster);
                     };
             return new Result(now, finding, Optional.empty());
@@ -414,6 +416,16 @@ public final class ConnectionProbe {
             }
             return new Result(now, finding, Optional.of(e));
         }
+    }
+
+    /**
+     * Returns whether the peer port accepts connections and answers none. A starting etcd opens both ports at once, so
+     * beside a closed client port, that is another process or a proxy: the member is down, and no firewall is to blame.
+     */
+    private boolean isPeerPortMute(Member member, ClusterView cluster) {
+        return dialer.dial(cluster.localId().orElse(MemberId.NONE), member, 0)
+                .filter(finding -> finding.symptom() == Symptom.NO_RESPONSE)
+                .isPresent();
     }
 
     private Optional<Finding> connectAsPeer(Member member, int padding, ClusterView cluster) {

@@ -300,20 +300,26 @@ public record FindingSteps(
     }
 
     private List<Step> openPort() {
-        String cause = finding.symptom() == Symptom.REFUSED ? ", and check that etcd listens there" : "";
+        boolean refused = finding.symptom() == Symptom.REFUSED;
         List<MemberId> ends = Stream.concat(Stream.of(finding.member()), finding.peers().stream())
                 .distinct()
                 .toList();
+        // A client port that is open but silent may belong to an etcd without a quorum, or to another process.
+        boolean mayBeDown = refused
+                && !finding.isAboutClientPort()
+                && finding.peers().stream()
+                        .allMatch(peer -> cluster.status(peer).isEmpty());
+        String port = "TCP port " + finding.detail().number() + " in the firewalls of " + names(ends);
+        Step allow = Step.manual(
+                        mayBeDown
+                                ? "Check that etcd, and no other process, has its ports on " + names(finding.peers())
+                                        + ". If so, allow " + port
+                                : "Allow " + port + (refused ? ", and check that etcd listens there" : ""))
+                .sharedAs("allow-port-" + finding.detail().number(), hosts(ends));
+        Shell list = new Shell("nft list ruleset; iptables-save; ss -ltnp");
         return List.of(
-                Step.manual("Allow TCP port " + finding.detail().number() + " in the firewalls of " + names(ends)
-                                + cause)
-                        .sharedAs("allow-port-" + finding.detail().number(), hosts(ends)),
-                at(
-                                ends,
-                                Step.here(
-                                        "To list the rules and listeners",
-                                        new Shell("nft list ruleset; iptables-save; ss -ltn")))
-                        .asSequel());
+                allow,
+                at(ends, Step.here("To list the rules and listeners", list)).asSequel());
     }
 
     /**

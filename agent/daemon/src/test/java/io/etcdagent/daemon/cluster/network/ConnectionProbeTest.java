@@ -42,6 +42,7 @@ final class ConnectionProbeTest {
 
     private volatile int unansweredHandshakes;
     private volatile IntPredicate timesOut = padding -> false;
+    private volatile PortState clientPort = PortState.UNKNOWN;
     private volatile String response = "HTTP/1.0 200 OK";
 
     private final ConnectionProbe probe = newProbe();
@@ -82,7 +83,7 @@ final class ConnectionProbeTest {
 
             @Override
             public PortState probePort(URI endpoint, Duration timeout) {
-                return PortState.UNKNOWN;
+                return clientPort;
             }
 
             @Override
@@ -132,6 +133,23 @@ final class ConnectionProbeTest {
         assertEquals(
                 List.of(Symptom.UNREACHABLE),
                 findings.stream().map(Finding::symptom).toList());
+    }
+
+    @ParameterizedTest
+    @CsvSource({"true, 1", "false, 0"})
+    void apply_clientPortRefuses_isReportedOnlyIfEtcdHasPeerPort(boolean peerPortAnswers, int expectedFindings)
+            throws InterruptedException {
+        clientPort = PortState.REFUSED;
+        timesOut = padding -> !peerPortAnswers;
+        ClusterView silent = ClusterFixture.of(2).unreachable(2, Liveness.ALIVE).cluster();
+        probe.apply(silent, Optional.empty(), true);
+        nanos.addAndGet(Duration.ofSeconds(10).toNanos());
+
+        assertEquals(
+                Collections.nCopies(expectedFindings, Symptom.REFUSED),
+                probe.apply(silent, Optional.empty(), true).ownFindings().stream()
+                        .map(Finding::symptom)
+                        .toList());
     }
 
     @Test
