@@ -42,6 +42,24 @@ scenario_units_with_variable_of_manager() {
     assert exits_with 0 ctl "$victim" restart --dry-run
 }
 
+# systemd stops etcd, but would refuse to queue its start.
+scenario_units_with_missing_requirement() {
+    assert select_victim
+    assert add_drop_in "$victim" etcd.service '[Unit]' Wants=data.mount Requires=systemd-journald.service
+    assert exits_with 0 ctl "$victim" restart --dry-run
+    assert remove_drop_ins "$victim" etcd.service
+    assert add_drop_in "$victim" etcd.service '[Unit]' Requires=data.mount
+    assert exits_with 3 ctl "$victim" restart
+    assert output_contains 'requires data.mount, which does not exist'
+    assert on_host "$victim" systemctl stop etcd
+    assert await 30 health_mentions "$victim" 'data.mount, which does not exist'
+    assert on_host "$victim" systemctl mask data.mount
+    assert await 30 health_mentions "$victim" 'data.mount, which is masked'
+    assert on_host "$victim" systemctl unmask data.mount
+    assert remove_drop_ins "$victim" etcd.service
+    assert exits_with 0 ctl "$victim" start --settle 0
+}
+
 scenario_units_with_yaml_of_etcd() {
     assert select_victim
     assert switch_layout unusual_yaml
@@ -82,7 +100,7 @@ fails_with_output() {
     assert select_victim
     assert add_drop_in "$victim" etcd.service '[Service]' Restart=no "$1"
     assert on_host "$victim" systemctl stop etcd
-    assert on_host "$victim" systemd-run -q --unit=intruder --socket-property=ListenStream=2380 sleep infinity
+    assert take_port "$victim" 2380
     assert exits_with 1 on_host "$victim" systemctl start etcd
     assert await 30 health_mentions "$victim" "$2"
     assert on_host "$victim" systemctl stop intruder.socket intruder.service

@@ -220,9 +220,10 @@ public final class Systemctl {
     /** Explains a failure to the operator, according to systemctl's error output. */
     private static SystemdException explainFailure(String verb, String subject, String output) {
         String cause = explainCause(output);
-        if (output.contains("is masked")) {
+        // The message may also be about a unit that this one requires.
+        if (output.contains(subject + " is masked")) {
             cause = ": the unit is masked. To unmask it, run 'systemctl unmask " + subject + "'";
-        } else if (output.contains("not found") || output.contains("not loaded")) {
+        } else if (output.contains(subject + " not found") || output.contains(subject + " not loaded")) {
             cause = ": unit not found. To list all units, run 'systemctl list-units --all'";
         }
         return new SystemdException("cannot " + verb + " " + subject + cause + " ("

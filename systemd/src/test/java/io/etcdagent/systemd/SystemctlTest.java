@@ -90,6 +90,8 @@ class SystemctlTest {
                 "Failed to start etcd.service: Unit etcd.service not found.        | etcd.service: unit not found",
                 "Failed to stop etcd.service: Unit etcd.service not loaded.        | etcd.service: unit not found",
                 "Failed to start etcd.service: Unit etcd.service is masked.        | run 'systemctl unmask etcd.service'",
+                "Failed to start etcd.service: Unit data.mount not found.          | stop etcd.service (Failed",
+                "Failed to start etcd.service: Unit data.mount is masked.          | stop etcd.service (Failed",
                 "System has not been booted with systemd as init system (PID 1).   | systemd is not running",
                 "Failed to connect to bus: Permission denied                       | systemd is not running",
                 "Job for etcd.service canceled.                                    | cannot stop etcd.service",

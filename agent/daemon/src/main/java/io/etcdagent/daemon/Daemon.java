@@ -21,6 +21,7 @@ import io.etcdagent.daemon.host.systemd.BootId;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Time;
+import io.etcdagent.daemon.operation.preflight.RequiredUnitsCheck;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
@@ -88,7 +89,8 @@ final class Daemon implements AutoCloseable {
                 unit,
                 platform.createRebootCheck(),
                 platform.createBackupHooks(config, stateDirectory, time),
-                platform.createPreflight(config, tls::files, platform.sandboxedDirectories()),
+                new RequiredUnitsCheck(
+                        platform.createPreflight(config, tls::files, platform.sandboxedDirectories()), unit),
                 BootId.read(),
                 platform.createOperationStore(stateDirectory),
                 threads.connect(config, tls, () -> configTracker.current().endpoint()),

@@ -188,7 +188,7 @@ record Evidence(
                 .replace("{difference}", describeInitialClusterDifference())
                 .replace(
                         "{unitError}",
-                        log.startFailure().command().map(": "::concat).orElse(OsError.toSuffix(unitError())))
+                        log.startFailure().detail().map(": "::concat).orElse(OsError.toSuffix(unitError())))
                 .replace("{error}", OsError.toSuffix(ExitEvidence.osError(this)))
                 .replace(
                         "{owner}",

@@ -795,6 +795,7 @@ final class FailureCatalog {
         // systemd does not name the environment file, but the preflight does.
         String fix = switch (evidence.unitError().orElse(OsError.NOT_FOUND)) {
             case EXEC -> "Install the program, or correct ExecStart=";
+            case REQUIREMENT -> "Restore that unit, or remove the dependency";
             case ENVIRONMENT_FILE ->
                 evidence.context().preflight().predictedFailures().stream()
                                 .findFirst()

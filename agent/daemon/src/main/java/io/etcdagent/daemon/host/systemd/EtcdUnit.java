@@ -88,6 +88,11 @@ public interface EtcdUnit {
         return StartFailure.NONE;
     }
 
+    /** Returns a unit without which the service manager refuses to start etcd, and what is wrong with that unit. */
+    default Optional<String> findMissingRequirement() throws UnitException {
+        return Optional.empty();
+    }
+
     /** Returns the known files that affect how etcd starts: unit files, configuration and the binary. */
     default List<Path> settingsFiles() throws UnitException {
         return List.of();

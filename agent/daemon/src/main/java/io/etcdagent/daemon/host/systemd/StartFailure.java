@@ -9,10 +9,10 @@ import java.util.regex.Pattern;
  * systemd's reason for not having run etcd.
  *
  * @param error the reason, unless the exit status of the main process tells it
- * @param command which ExecStartPre= or ExecStartPost= has failed, and how. It omits the arguments, which may be secret
+ * @param detail which required unit or which command has failed, and how. It omits the arguments, which may be secret
  * @param logLine systemd's message in the journal, which is as untrusted as etcd's log
  */
-public record StartFailure(Optional<OsError> error, Optional<String> command, Optional<String> logLine) {
+public record StartFailure(Optional<OsError> error, Optional<String> detail, Optional<String> logLine) {
 
     public static final StartFailure NONE = new StartFailure(Optional.empty(), Optional.empty(), Optional.empty());
 

@@ -431,7 +431,19 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     @Override
+    public Optional<String> findMissingRequirement() throws UnitException {
+        return new RequiredUnits(systemctl).findMissing(unit);
+    }
+
+    @Override
     public StartFailure startFailure(UnitState state) throws UnitException {
+        Optional<String> missing = findMissingRequirement();
+        if (missing.isPresent()) {
+            return new StartFailure(
+                    Optional.of(OsError.REQUIREMENT),
+                    Optional.of("its unit requires " + missing.get()),
+                    Optional.empty());
+        }
         Map<String, List<String>> commands =
                 ask(() -> systemctl.showAll(unit, List.of("ExecStartPre", "ExecStartPost")));
         return StartFailure.of(

@@ -417,6 +417,27 @@ class SystemdUnitTest {
     }
 
     @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "Requires  | not-found   | loaded    | first.service, which does not exist",
+                "BindsTo   | masked      | loaded    | first.service, which is masked",
+                "Requisite | bad-setting | loaded    | first.service, which systemd cannot load",
+                "Requires  | loaded      | not-found | second.mount, which does not exist",
+                "Requires  | loaded      | loaded    |",
+                "Requisite | loaded      | not-found |",
+                "Wants     | not-found   | loaded    |"
+            })
+    void findMissingRequirement_followsWhatStartNeeds(String property, String first, String second, String expected)
+            throws Exception {
+        systemd.setProperties(Map.of("LoadState", "loaded", property, "system.slice dev-vdb.device first.service"));
+        systemd.setProperties("first.service", Map.of("LoadState", first, "Requires", "etcd.service second.mount"));
+        systemd.setProperties("second.mount", Map.of("LoadState", second));
+
+        assertEquals(Optional.ofNullable(expected), unit().findMissingRequirement());
+    }
+
+    @ParameterizedTest
     @CsvSource({"/var/lib/etcd, var-lib-etcd", "/.a/b.c_d:e, \\x2ea-b.c_d:e", "/a b/\u00e9, a\\x20b-\\xc3\\xa9"})
     void escapePath_matchesSystemd(String path, String name) {
         assertEquals(name, BootCheck.escapePath(path));
