@@ -53,8 +53,11 @@ scenario_units_with_missing_requirement() {
     assert output_contains 'requires data.mount, which does not exist'
     assert on_host "$victim" systemctl stop etcd
     assert await 30 health_mentions "$victim" 'data.mount, which does not exist'
+    assert exits_with 1 ctl "$victim" start
+    assert await 30 health_mentions "$(leader_host)" 'a unit that it requires is missing'
     assert on_host "$victim" systemctl mask data.mount
     assert await 30 health_mentions "$victim" 'data.mount, which is masked'
+    assert exits_with 0 ctl "$victim" stop
     assert on_host "$victim" systemctl unmask data.mount
     assert remove_drop_ins "$victim" etcd.service
     assert exits_with 0 ctl "$victim" start --settle 0

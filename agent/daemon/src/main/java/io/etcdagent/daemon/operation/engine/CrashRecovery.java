@@ -330,9 +330,9 @@ final class CrashRecovery {
     /**
      * Starts etcd. Does not need the record, the member ID, or a quorum, because the quorum may depend on this member.
      * The start is requested even if etcd appears to be running, to cancel a stop job that may still be queued in
-     * systemd. For the same reason, nothing is cleaned up until a start request succeeds.
+     * systemd. For the same reason, nothing is cleaned up until a start request succeeds, or etcd is down.
      *
-     * @return the pending work if etcd was not started
+     * @return the pending work if that ends the pass
      */
     private Optional<PendingWork> startOrHoldDown(OperationCheckpoint checkpoint, String memberLabel) {
         String holdDownReason = checkpoint.holdDownReason();
@@ -359,7 +359,10 @@ final class CrashRecovery {
             return Optional.of(holdDown(memberLabel, e.getMessage()));
         } catch (UnitException e) {
             logStartFailure(checkpoint.operationId(), e);
-            return Optional.of(START_FAILED);
+            // With no stop left to cancel, this is a failed start like any other, which an operator's stop may end.
+            return readStateWithoutJob().filter(UnitState::isDown).isPresent()
+                    ? Optional.empty()
+                    : Optional.of(START_FAILED);
         }
     }
 
