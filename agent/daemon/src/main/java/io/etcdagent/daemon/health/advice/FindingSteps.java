@@ -143,8 +143,7 @@ public record FindingSteps(
                         Step.manual(Thresholds.CA_ROTATION_GUIDE).optional());
             case CERTIFICATE_REJECTED -> addRejectedName().orElseGet(this::replaceCertificate);
             case CA_NOT_RELOADED -> restoreCa();
-            case NOT_TLS, NOT_A_PEER_PORT ->
-                List.of(there("To compare the listen and advertise URLs", ControlAgent.CHECK_CONFIG));
+            case NOT_TLS, NOT_A_PEER_PORT -> compareUrls();
             case HOST_NOT_FOUND ->
                 List.of(at(
                         List.of(finding.member()),
@@ -299,16 +298,28 @@ public record FindingSteps(
         return there(fix + "; etcd needs no restart. To list the files", ControlAgent.CHECK_CONFIG);
     }
 
+    private List<Step> compareUrls() {
+        Step compare = there("To compare the listen and advertise URLs", ControlAgent.CHECK_CONFIG);
+        return arePeersSilent()
+                ? List.of(
+                        compare,
+                        there("If they agree, to see which process has the port", new Shell("ss -ltnp"))
+                                .optional())
+                : List.of(compare);
+    }
+
+    /** Returns whether nothing shows that etcd runs at the other end. An open port may be that of another process. */
+    private boolean arePeersSilent() {
+        return finding.peers().stream().allMatch(peer -> cluster.status(peer).isEmpty());
+    }
+
     private List<Step> openPort() {
         boolean refused = finding.symptom() == Symptom.REFUSED;
         List<MemberId> ends = Stream.concat(Stream.of(finding.member()), finding.peers().stream())
                 .distinct()
                 .toList();
-        // A client port that is open but silent may belong to an etcd without a quorum, or to another process.
-        boolean mayBeDown = refused
-                && !finding.isAboutClientPort()
-                && finding.peers().stream()
-                        .allMatch(peer -> cluster.status(peer).isEmpty());
+        // A closed client port is reported only if etcd may have the peer port.
+        boolean mayBeDown = refused && !finding.isAboutClientPort() && arePeersSilent();
         String port = "TCP port " + finding.detail().number() + " in the firewalls of " + names(ends);
         Step allow = Step.manual(
                         mayBeDown

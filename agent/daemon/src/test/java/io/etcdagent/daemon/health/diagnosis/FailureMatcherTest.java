@@ -218,6 +218,18 @@ final class FailureMatcherTest {
         assertFalse(steps(diagnosis).contains("recover"), diagnosis::toString);
     }
 
+    @ParameterizedTest
+    @EnumSource(names = {"REFUSED", "NOT_TLS", "NOT_A_PEER_PORT"})
+    void diagnose_portOfPeerFails_suspectsAnotherProcessOnlyIfPeerIsSilent(Symptom symptom) {
+        EvidenceFixture fixture = EvidenceFixture.of(3).cluster(cluster -> cluster.peerFails(symptom, 3));
+        String whileResponding = steps(EvidenceFixture.diagnose(fixture.evidence()));
+        fixture.cluster(cluster -> cluster.unreachable(3, Liveness.ALIVE));
+        String whileSilent = steps(EvidenceFixture.diagnose(fixture.evidence()));
+
+        assertFalse(whileResponding.contains("process"), whileResponding);
+        assertTrue(whileSilent.contains("process"), whileSilent);
+    }
+
     @Test
     void diagnose_diskHangs_offersNoReplacement() {
         DiagnosisReport diagnosis = assertFindings(
