@@ -423,7 +423,7 @@ class SystemdUnitTest {
                 "Requires  | not-found   | loaded    | first.service, which does not exist",
                 "BindsTo   | masked      | loaded    | first.service, which is masked",
                 "Requisite | bad-setting | loaded    | first.service, which systemd cannot load",
-                "Requires  | loaded      | not-found | second.mount, which does not exist",
+                "Requires  | loaded      | not-found | first.service, which requires second.mount, which does not exist",
                 "Requires  | loaded      | loaded    |",
                 "Requisite | loaded      | not-found |",
                 "Wants     | not-found   | loaded    |"
