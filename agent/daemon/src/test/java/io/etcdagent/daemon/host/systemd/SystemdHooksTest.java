@@ -194,7 +194,7 @@ class SystemdHooksTest {
 
     @Test
     void start_refused_stopsTheUnit() throws Exception {
-        systemd.failCommand("start", "Failed to start " + UNIT + ": Unit is masked.");
+        systemd.failCommand("start", "Failed to start " + UNIT + ": Unit " + UNIT + " is masked.");
         systemd.setPropertiesAfter("stop", IDLE);
 
         UnitException e = assertThrows(UnitException.class, () -> hooks().start(HOOK));
