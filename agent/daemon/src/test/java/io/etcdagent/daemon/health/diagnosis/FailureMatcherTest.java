@@ -104,7 +104,6 @@ final class FailureMatcherTest {
     private static final String SERVER_START_LINE = "{\"level\":\"info\",\"msg\":\"starting etcd server\"}";
     private static final UnitState RUNNING_UNIT = new UnitState(
             ActiveState.ACTIVE, "running", Optional.of("run"), Optional.empty(), 7, ServiceResult.SUCCESS, 0, 0);
-    private static final UnitState STOPPED_UNIT = unit(ActiveState.INACTIVE, "dead", "success", 0, 0);
 
     @Test
     void diagnose_pathWithShellCharacters_quotesPathInCommands() {
@@ -357,7 +356,8 @@ final class FailureMatcherTest {
         for (Consumer<ClusterFixture> outage :
                 List.<Consumer<ClusterFixture>>of(FailureMatcherTest::loseQuorum, ClusterFixture::noMemberList)) {
             assertTrue(wipedMemberSteps(crashLooping(3, 1).cluster(outage)).contains(stop));
-            assertFalse(wipedMemberSteps(down(STOPPED_UNIT).cluster(outage)).contains(stop));
+            assertFalse(wipedMemberSteps(down(EvidenceFixture.STOPPED).cluster(outage))
+                    .contains(stop));
         }
         assertFalse(wipedMemberSteps(crashLooping(3, 1)).contains(stop));
     }
@@ -373,8 +373,8 @@ final class FailureMatcherTest {
     void diagnose_wipedMember_neverSuggestsStart(DirectoryState state) {
         for (boolean quorum : List.of(true, false)) {
             for (EvidenceFixture fixture : List.of(
-                    down(STOPPED_UNIT),
-                    down(STOPPED_UNIT).stoppedForMaintenance(),
+                    down(EvidenceFixture.STOPPED),
+                    down(EvidenceFixture.STOPPED).stoppedForMaintenance(),
                     down(failed("signal", 9)),
                     down(failed("timeout", 0)),
                     down(failed("start-limit-hit", 1)),
@@ -404,12 +404,13 @@ final class FailureMatcherTest {
 
     @Test
     void diagnose_unknownHostWithoutData_doesNotSuggestStartCommand() {
-        EvidenceFixture fixture = down(STOPPED_UNIT)
+        EvidenceFixture fixture = down(EvidenceFixture.STOPPED)
                 .disk(diskWithoutData(DirectoryState.EMPTY))
                 .cluster(cluster -> cluster.noMemberList().local(Optional.empty()));
 
         assertFalse(steps(assertFindings(List.of(STOPPED), fixture)).contains("etcd-agentctl start"));
-        assertTrue(steps(assertFindings(List.of(STOPPED), down(STOPPED_UNIT))).contains("etcd-agentctl start"));
+        assertTrue(steps(assertFindings(List.of(STOPPED), down(EvidenceFixture.STOPPED)))
+                .contains("etcd-agentctl start"));
     }
 
     @Test
@@ -670,8 +671,9 @@ final class FailureMatcherTest {
     }
 
     private static String stepsForLostDisk(Consumer<ClusterFixture> secondProblem) {
-        EvidenceFixture fixture =
-                down(STOPPED_UNIT).disk(diskWithoutData(DirectoryState.EMPTY)).cluster(secondProblem);
+        EvidenceFixture fixture = down(EvidenceFixture.STOPPED)
+                .disk(diskWithoutData(DirectoryState.EMPTY))
+                .cluster(secondProblem);
         return NextStep.join(cause(EvidenceFixture.diagnose(fixture.evidence())).next());
     }
 
@@ -737,7 +739,9 @@ final class FailureMatcherTest {
     void diagnose_removedMember_isNotReportedAsStopped() {
         assertFindings(
                 List.of(REMOVED),
-                down(STOPPED_UNIT).cluster(cluster -> cluster.removed(1)).withLog(REMOVED_LINE));
+                down(EvidenceFixture.STOPPED)
+                        .cluster(cluster -> cluster.removed(1))
+                        .withLog(REMOVED_LINE));
     }
 
     @Test
@@ -791,17 +795,17 @@ final class FailureMatcherTest {
         assertFindings(
                 List.of(STOPPED_FOR_MAINTENANCE),
                 RecoveryAdvice.NOT_RECOMMENDED,
-                down(STOPPED_UNIT).stoppedForMaintenance());
-        assertFindings(List.of(STOPPED), down(STOPPED_UNIT));
+                down(EvidenceFixture.STOPPED).stoppedForMaintenance());
+        assertFindings(List.of(STOPPED), down(EvidenceFixture.STOPPED));
         assertFindings(List.of(KILLED), down(failed("signal", 9)));
         assertFindings(List.of(KILLED), down(failed("oom-kill", 9)));
         assertFindings(List.of(), down(failed("signal", 6)));
         assertFindings(List.of(START_TIMED_OUT), down(failed("timeout", 0)));
         assertFindings(List.of(START_LIMIT), down(failed("start-limit-hit", 1)));
-        assertFindings(List.of(UNIT_MASKED), down(STOPPED_UNIT).unitError(UnitException.Kind.MASKED));
-        assertFindings(List.of(UNIT_UNUSABLE), down(STOPPED_UNIT).unitError(UnitException.Kind.NOT_FOUND));
-        assertFindings(List.of(UNIT_UNUSABLE), down(STOPPED_UNIT).unitError(UnitException.Kind.LOAD_FAILED));
-        assertFindings(List.of(), down(STOPPED_UNIT).unitError(UnitException.Kind.OTHER));
+        assertFindings(List.of(UNIT_MASKED), down(EvidenceFixture.STOPPED).unitError(UnitException.Kind.MASKED));
+        assertFindings(List.of(UNIT_UNUSABLE), down(EvidenceFixture.STOPPED).unitError(UnitException.Kind.NOT_FOUND));
+        assertFindings(List.of(UNIT_UNUSABLE), down(EvidenceFixture.STOPPED).unitError(UnitException.Kind.LOAD_FAILED));
+        assertFindings(List.of(), down(EvidenceFixture.STOPPED).unitError(UnitException.Kind.OTHER));
     }
 
     @Test

@@ -107,9 +107,7 @@ final class ForgedLogTest {
         for (String line : sampleLines()) {
             assertCause(
                     DiagnosisId.STOPPED,
-                    down(3, unit(ActiveState.INACTIVE, "dead", "success", 0, 0))
-                            .walEndingAt(9)
-                            .withLog(line));
+                    down(3, EvidenceFixture.STOPPED).walEndingAt(9).withLog(line));
             assertCause(
                     DiagnosisId.KILLED,
                     down(3, unit(ActiveState.FAILED, "failed", "oom-kill", 9, 0))
