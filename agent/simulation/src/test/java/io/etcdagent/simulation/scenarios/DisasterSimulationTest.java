@@ -27,6 +27,12 @@ class DisasterSimulationTest {
         Scheduler.run(142002370, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
     }
 
+    /** One member must join and another must be recovered, and each is in the way of the other. */
+    @Test
+    void memberOfOtherClusterBesideRolledBackOne_isRepaired() {
+        Scheduler.run(142101952, scheduler -> DisasterSchedule.run(scheduler, new Statistics()));
+    }
+
     @Test
     @Tag("ci")
     void randomSchedule_preservesGuaranteesAndIsRepaired() {

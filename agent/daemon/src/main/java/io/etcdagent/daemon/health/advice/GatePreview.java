@@ -186,18 +186,20 @@ public final class GatePreview {
     public List<GateView> leave() {
         return refusals(
                 OperationKind.LEAVE,
-                removalGates(RemovalGates.LEAVE, state.member().orElseThrow()),
+                removalGates(RemovalGates.LEAVE, state.member().orElseThrow(), target),
                 List.of());
     }
 
     /** Judges the removal of a member by any host of the target cluster. */
     public List<GateView> remove(Member member) {
-        return refusals(removalGates(RemovalGates.REMOVE, member));
+        // This host's own member is removed by another host, for which it is not the local one.
+        ClusterView view = target.isLocal(member) ? target.with(copy -> copy.localId(Optional.empty())) : target;
+        return refusals(removalGates(RemovalGates.REMOVE, member, view));
     }
 
-    private List<GateView> removalGates(List<Gate<RemovalContext>> gates, Member member) {
+    private List<GateView> removalGates(List<Gate<RemovalContext>> gates, Member member, ClusterView view) {
         RemovalContext context = new RemovalContext(
-                target, member.id().hex(), FREE_LOCK, record(record -> record.isFor(member)), spelling);
+                view, member.id().hex(), FREE_LOCK, record(record -> record.isFor(member)), spelling);
         return Gate.check(gates, context, Set.of());
     }
 
