@@ -236,7 +236,7 @@ guard-five: $(native) promtool
 procedures: $(native)
 	$(job) hosts 28 host_tests 450 --etcd 3.5 --suite procedures
 advice: $(native) etcd-3.6 promtool
-	$(job) hosts 45 host_tests 450 --etcd 3.5 --suite advice
+	$(job) hosts 65 host_tests 450 --etcd 3.5 --suite advice
 incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
 	$(job) hosts 35 host_tests 450 --etcd $* --suite incidents
 evidence: $(native) etcd-3.4 etcd-3.5 etcd-3.6 promtool
@@ -292,6 +292,6 @@ restore: $(native) image-tools etcd-3.6
 restore-1 restore-5: restore-%: $(native) image-tools
 	$(job) hosts 8 host_tests 300 --hosts $* restore_whole_cluster
 runbook: $(native) image-tools etcd-3.5.37 etcd-3.6 promtool rclone
-	$(job) hosts 50 host_tests 900 --etcd 3.5.37 --suite runbook
+	$(job) hosts 65 host_tests 900 --etcd 3.5.37 --suite runbook
 regressions: $(native)
 	$(job) hosts 12 bash agent/host-tests/cases.sh
