@@ -54,6 +54,8 @@ final class RepeatedWarning {
             // Slowness, clocks and failing requests have measurements of their own.
             "took too long|out-of-date read index|slow fdatasync|sync duration|send out heartbeat|likely overloaded|request stats|^trace\\[",
             "clock (?:drift|difference)|failed to apply request|failed to revoke|/health|serving /|auth token",
+            // The versions differ throughout an upgrade or a downgrade, and are compared elsewhere.
+            "higher-versioned member|mismatching etcd version",
             // The consequences of a missing leader or of a restart.
             "request timed out|timed out waiting|no leader|leader changed|failed to publish|dropped",
             "lost (?:the )?TCP streaming|became inactive"));

@@ -71,6 +71,8 @@ final class RepeatedWarningTest {
         for (String line : List.of(
                 warning("rejected connection on peer endpoint", "EOF"),
                 warning("apply request took too long", ""),
+                warning("leader found higher-versioned member", ""),
+                warning("remotes server has mismatching etcd version", ""),
                 warning("failed to receive watch request from gRPC stream", "context canceled"),
                 "{\"level\":\"info\",\"msg\":\"failed to find anything to purge\"}",
                 "rejected connection from \"10.0.0.9:PORT\" (error \"read tcp: connection reset by peer\", ServerName \"\")",
