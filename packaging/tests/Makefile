@@ -238,9 +238,9 @@ procedures: $(native)
 advice: $(native) etcd-3.6 promtool
 	$(job) hosts 65 host_tests 450 --etcd 3.5 --suite advice
 incidents-3.4 incidents-3.6: incidents-%: $(native) etcd-% promtool
-	$(job) hosts 35 host_tests 450 --etcd $* --suite incidents
+	$(job) hosts 50 host_tests 450 --etcd $* --suite incidents
 evidence: $(native) etcd-3.4 etcd-3.5 etcd-3.6 promtool
-	$(job) hosts 40 host_tests 450 --etcd 3.5 --suite evidence
+	$(job) hosts 55 host_tests 450 --etcd 3.5 --suite evidence
 causes: $(native) image-tools etcd-3.6
 	$(job) hosts 25 host_tests 450 --etcd 3.6 --suite causes
 field: $(native) image-tools promtool
