@@ -330,9 +330,9 @@ final class CrashRecovery {
     /**
      * Starts etcd. Does not need the record, the member ID, or a quorum, because the quorum may depend on this member.
      * The start is requested even if etcd appears to be running, to cancel a stop job that may still be queued in
-     * systemd. For the same reason, nothing is cleaned up until a start request succeeds, or etcd is down.
+     * systemd. For the same reason, nothing is cleaned up until a start request succeeds.
      *
-     * @return the pending work if that ends the pass
+     * @return the pending work if etcd was not started
      */
     private Optional<PendingWork> startOrHoldDown(OperationCheckpoint checkpoint, String memberLabel) {
         String holdDownReason = checkpoint.holdDownReason();
@@ -360,9 +360,11 @@ final class CrashRecovery {
         } catch (UnitException e) {
             logStartFailure(checkpoint.operationId(), e);
             // With no stop left to cancel, this is a failed start like any other, which an operator's stop may end.
-            return readStateWithoutJob().filter(UnitState::isDown).isPresent()
-                    ? Optional.empty()
-                    : Optional.of(START_FAILED);
+            return Optional.of(
+                    readStateWithoutJob().filter(UnitState::isDown).isPresent()
+                            ? retryStart(
+                                    derive(checkpoint, null), memberLabel, "The last error: " + e.getMessage() + ".")
+                            : START_FAILED);
         }
     }
 
@@ -643,10 +645,14 @@ final class CrashRecovery {
         if (hasStartedEtcd(stored.running()) && lifecycle.isStoppedExternally()) {
             return yieldToExternalStop(stored.running(), stored.node().label());
         }
+        return retryStart(state, stored.node().label(), Gate.summary(failedGates));
+    }
+
+    private PendingWork retryStart(MemberState state, String memberLabel, String obstacle) {
         return new PendingWork.Unfinished(
                 state,
-                Notice.of(stored.node().label() + " is not healthy yet. The agent retries a failed start by itself.")
-                        .withDetail(Gate.summary(failedGates))
+                Notice.of(memberLabel + " is not healthy yet. The agent retries a failed start by itself.")
+                        .withDetail(obstacle)
                         .withNext(unit.spelling().spell(Steps.AWAIT_AGENT))
                         .withNext(unit.spelling().spell(Steps.KEEP_DOWN)));
     }

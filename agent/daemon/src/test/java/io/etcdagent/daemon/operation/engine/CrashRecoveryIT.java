@@ -158,9 +158,22 @@ class CrashRecoveryIT {
     void reconcile_startRefused_keepsRecord() throws Exception {
         simulateCrash(OperationKind.RESTART, Phase.STOP);
         unit.stopAndRefuseStarts();
+        unit.queueJob();
 
         assertInstanceOf(PendingWork.Cleanup.class, reconcile(newCrashRecovery()));
 
+        assertTrue(fixture.hasRecord());
+    }
+
+    /** With no stop left to cancel, an operator may stop the member, and the other hosts learn the cause. */
+    @Test
+    void reconcile_startRefusedWithoutJob_isFailedStart() throws Exception {
+        simulateCrash(OperationKind.RESTART, Phase.STOP);
+        unit.stopAndRefuseStarts();
+
+        assertEquals(Intent.KEEP_RUNNING, reconcile(newCrashRecovery()).intent());
+
+        assertEquals(1, unit.startCount());
         assertTrue(fixture.hasRecord());
     }
 

@@ -13,6 +13,7 @@ import java.util.function.LongSupplier;
 public final class RecordingUnit extends FakeUnit {
 
     private final LongSupplier nanoClock;
+    private boolean hasJob;
     private final List<Duration> armTimes = new ArrayList<>();
     private int disarmCount;
     private int startCount;
@@ -100,5 +101,14 @@ public final class RecordingUnit extends FakeUnit {
                 return "fake timer";
             }
         };
+    }
+
+    void queueJob() {
+        hasJob = true;
+    }
+
+    @Override
+    public boolean hasJob() {
+        return hasJob;
     }
 }
