@@ -79,7 +79,6 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.Set;
 import java.util.TreeMap;
-import java.util.function.Function;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -387,6 +386,19 @@ public final class RepairPlannerTest {
         assertEquals(Map.of(), violations);
     }
 
+    /** Another host runs that removal, so its refusal to remove the local member does not apply. */
+    @Test
+    void previewOfRemoval_ownDeadMember_isNotRefused() {
+        World world = new World(
+                3, Peers.HEALTHY, Incident.NONE, Complication.NONE, Membership.LISTED, Data.ABSENT, ProcessState.DOWN);
+        ClusterView cluster = world.fixture().cluster();
+        Assessment state = assess(
+                world, UNIT, world.fixture().findings(cluster), cluster, Level.NONE, Intent.NONE, Optional.empty());
+        GatePreview gates = new GatePreview(state, world.fixture().observation(), world.preflight(), Optional.empty());
+
+        assertEquals(List.of(), gates.remove(state.member().orElseThrow()));
+    }
+
     private void enumerateSingleTroubles() {
         Stream.of(Peers.values()).forEach(peers -> enumerate(3, peers, Incident.NONE, Complication.NONE));
         Stream.of(Incident.values()).forEach(incident -> enumerate(3, Peers.HEALTHY, incident, Complication.NONE));
@@ -422,6 +434,45 @@ public final class RepairPlannerTest {
         }
     }
 
+    private static Assessment assess(
+            World world,
+            Spelling spelling,
+            Findings findings,
+            ClusterView target,
+            Level level,
+            Intent intent,
+            Optional<Disruption> record) {
+        return new Assessment(
+                world.host(spelling),
+                findings,
+                target,
+                target.find(ClusterFixture.id(1)),
+                world.membership(),
+                world.data(),
+                false,
+                world.complication() == Complication.FIRST_START && world.data() == Data.ABSENT
+                        ? FirstStart.CONFIRMED
+                        : FirstStart.NO,
+                new UniqueWrites(level, ""),
+                StartSafety.judge(
+                        PreflightReport.PASSED,
+                        Optional.of(
+                                new Examination(findings.view(), world.data(), false, new UniqueWrites(level, "")))),
+                world.process(),
+                false,
+                intent,
+                world.complication() != Complication.NOT_EXAMINED,
+                world.remedy(),
+                record,
+                world.complication() == Complication.REFUSING_PEER ? target.servingVoters() : List.of(),
+                false,
+                "",
+                world.failure(spelling),
+                Optional.empty(),
+                List.of(),
+                Optional.empty());
+    }
+
     private void check(World world) {
         ClusterView cluster = world.fixture().cluster();
         ClusterView target = cluster.successor().isPresent() ? world.rebuilt() : cluster;
@@ -448,37 +499,8 @@ public final class RepairPlannerTest {
                 continue;
             }
             for (Intent intent : Intent.values()) {
-                Function<Spelling, Assessment> assess = spelling -> new Assessment(
-                        world.host(spelling),
-                        findings,
-                        target,
-                        target.find(ClusterFixture.id(1)),
-                        world.membership(),
-                        world.data(),
-                        false,
-                        world.complication() == Complication.FIRST_START && world.data() == Data.ABSENT
-                                ? FirstStart.CONFIRMED
-                                : FirstStart.NO,
-                        new UniqueWrites(level, ""),
-                        StartSafety.judge(
-                                PreflightReport.PASSED,
-                                Optional.of(
-                                        new Examination(cluster, world.data(), false, new UniqueWrites(level, "")))),
-                        world.process(),
-                        false,
-                        intent,
-                        world.complication() != Complication.NOT_EXAMINED,
-                        world.remedy(),
-                        record,
-                        world.complication() == Complication.REFUSING_PEER ? target.servingVoters() : List.of(),
-                        false,
-                        "",
-                        world.failure(spelling),
-                        Optional.empty(),
-                        List.of(),
-                        Optional.empty());
-                Assessment state = assess.apply(UNIT);
-                Assessment pod = assess.apply(KUBEADM);
+                Assessment state = assess(world, UNIT, findings, target, level, intent, record);
+                Assessment pod = assess(world, KUBEADM, findings, target, level, intent, record);
                 GatePreview gates =
                         new GatePreview(state, host.observation(), world.preflight(), host.configuredMember());
                 Plan plan = RepairPlanner.plan(state, gates);
