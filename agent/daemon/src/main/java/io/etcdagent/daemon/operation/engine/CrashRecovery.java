@@ -360,11 +360,12 @@ final class CrashRecovery {
         } catch (UnitException e) {
             logStartFailure(checkpoint.operationId(), e);
             // With no stop left to cancel, this is a failed start like any other, which an operator's stop may end.
-            return Optional.of(
-                    readStateWithoutJob().filter(UnitState::isDown).isPresent()
-                            ? retryStart(
-                                    derive(checkpoint, null), memberLabel, "The last error: " + e.getMessage() + ".")
-                            : START_FAILED);
+            Optional<UnitState> down = readStateWithoutJob().filter(UnitState::isDown);
+            if (down.isEmpty()) {
+                return Optional.of(START_FAILED);
+            }
+            MemberState derived = MemberStates.derive(checkpoint, null, down, isEndedByBoot(checkpoint));
+            return Optional.of(retryStart(derived, memberLabel, "The last error: " + e.getMessage() + "."));
         }
     }
 
