@@ -63,6 +63,31 @@ scenario_units_with_missing_requirement() {
     assert exits_with 0 ctl "$victim" start --settle 0
 }
 
+# The unit has ended by itself, which leaves etcd running. Requisite= does not start it again.
+scenario_units_with_stopped_requisite() {
+    assert select_victim
+    assert on_host "$victim" sh -c 'printf "[Service]\nExecStart=/bin/sleep infinity\n" >/run/systemd/system/secrets.service'
+    assert add_drop_in "$victim" etcd.service '[Unit]' {Requisite,After,Wants}=secrets.service
+    assert exits_with 0 ctl "$victim" restart --settle 0
+    assert remove_drop_ins "$victim" etcd.service
+    assert add_drop_in "$victim" etcd.service '[Unit]' {Requisite,After}=secrets.service
+    assert exits_with 0 ctl "$victim" restart --dry-run
+    assert on_host "$victim" systemctl kill --signal KILL secrets.service
+    assert await 30 on_host "$victim" systemctl is-failed secrets.service
+    assert exits_with 3 ctl "$victim" restart
+    assert output_contains 'secrets.service, which is not running'
+    assert on_host "$victim" systemctl start secrets.service
+    assert exits_with 0 ctl "$victim" restart --dry-run
+    # systemd stops etcd with it.
+    assert on_host "$victim" systemctl stop secrets.service
+    assert await 30 health_mentions "$victim" 'systemctl start secrets.service'
+    assert await 30 health_mentions "$(leader_host)" 'a unit that it requires is not running'
+    assert on_host "$victim" systemctl start secrets.service
+    assert exits_with 0 ctl "$victim" start --settle 0
+    assert remove_drop_ins "$victim" etcd.service
+    assert on_host "$victim" systemctl stop secrets.service
+}
+
 scenario_units_with_yaml_of_etcd() {
     assert select_victim
     assert switch_layout unusual_yaml

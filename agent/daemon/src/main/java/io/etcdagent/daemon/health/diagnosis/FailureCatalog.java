@@ -38,6 +38,7 @@ import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
+import io.etcdagent.daemon.host.systemd.UnmetRequirement;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.space.MemberQuotas;
@@ -137,7 +138,6 @@ final class FailureCatalog {
                     .provenBy(Evidence::unitSetupFailed)
                     .describe("{member} is down because systemd cannot run etcd{unitError}.")
                     .nextStep(FailureCatalog::correctUnit)
-                    .nextStep("Reload the unit", new Shell("systemctl daemon-reload"))
                     .thenRetry()
                     .build(DO_NOT_MODIFY_DATA),
             failure(DiagnosisId.KILLED, BLOCKING)
@@ -792,10 +792,13 @@ final class FailureCatalog {
     }
 
     private static List<Step> correctUnit(Evidence evidence) {
+        Optional<UnmetRequirement> unmet = evidence.log().startFailure().requirement();
+        if (unmet.isPresent()) {
+            return List.of(unmet.get().remedy());
+        }
         // systemd does not name the environment file, but the preflight does.
         String fix = switch (evidence.unitError().orElse(OsError.NOT_FOUND)) {
             case EXEC -> "Install the program, or correct ExecStart=";
-            case REQUIREMENT -> "Restore that unit, or remove the dependency";
             case ENVIRONMENT_FILE ->
                 evidence.context().preflight().predictedFailures().stream()
                                 .findFirst()
@@ -804,7 +807,8 @@ final class FailureCatalog {
                         + "Restore the file, or correct the unit";
             default -> "Correct the command or setting, or create what is missing";
         };
-        return List.of(Step.here(fix, Control.SETTINGS));
+        return List.of(
+                Step.here(fix, Control.SETTINGS), Step.here("Reload the unit", new Shell("systemctl daemon-reload")));
     }
 
     /** Returns no step if etcd has only waited for a quorum, or has another fault. */

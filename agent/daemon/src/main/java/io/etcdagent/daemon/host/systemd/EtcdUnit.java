@@ -89,7 +89,7 @@ public interface EtcdUnit {
     }
 
     /** Returns a unit without which the service manager refuses to start etcd, and what is wrong with that unit. */
-    default Optional<String> findMissingRequirement() throws UnitException {
+    default Optional<UnmetRequirement> findUnmetRequirement() throws UnitException {
         return Optional.empty();
     }
 

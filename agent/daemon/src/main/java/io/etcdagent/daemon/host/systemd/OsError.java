@@ -47,6 +47,7 @@ public enum OsError {
     NOT_ENABLED(306, "its unit is not enabled, and has not run since the boot"),
     NOT_STARTED(307, "nothing has started it since the boot"),
     REQUIREMENT(308, "a unit that it requires is missing, masked or invalid"),
+    REQUISITE(309, "a unit that it requires is not running"),
 
     // Signals from the kernel, numbered as in signal(7), plus SIGNAL_OFFSET.
     SIGILL(404, "illegal instruction (SIGILL)"),

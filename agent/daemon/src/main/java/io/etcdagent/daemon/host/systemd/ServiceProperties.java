@@ -37,6 +37,11 @@ record ServiceProperties(UnitName unit, Map<String, String> values) {
         return value;
     }
 
+    /** Returns the units in a property such as Requires. systemd may omit the property if there are none. */
+    List<String> listUnits(String name) {
+        return SystemdUnit.splitNames(values.getOrDefault(name, ""));
+    }
+
     /** Returns whether a job is queued or running. systemd may omit the property if there is none. */
     boolean hasJob() {
         return Systemctl.isJob(values.getOrDefault("Job", ""));

@@ -11,8 +11,13 @@ import java.util.regex.Pattern;
  * @param error the reason, unless the exit status of the main process tells it
  * @param detail which required unit or which command has failed, and how. It omits the arguments, which may be secret
  * @param logLine systemd's message in the journal, which is as untrusted as etcd's log
+ * @param requirement the required unit, if that is the reason
  */
-public record StartFailure(Optional<OsError> error, Optional<String> detail, Optional<String> logLine) {
+public record StartFailure(
+        Optional<OsError> error,
+        Optional<String> detail,
+        Optional<String> logLine,
+        Optional<UnmetRequirement> requirement) {
 
     public static final StartFailure NONE = new StartFailure(Optional.empty(), Optional.empty(), Optional.empty());
 
@@ -28,6 +33,18 @@ public record StartFailure(Optional<OsError> error, Optional<String> detail, Opt
             Pattern.compile("(?<dependency>Dependency failed for |\\S+: Job \\S+/start failed with result 'dependency')"
                     + "|(?<assertion>Assertion failed for |\\S+: Job \\S+/start failed with result 'assert')"
                     + "|Condition check resulted in |[^{\"]* skipped(?: because|, unmet condition)");
+
+    private StartFailure(Optional<OsError> error, Optional<String> detail, Optional<String> logLine) {
+        this(error, detail, logLine, Optional.empty());
+    }
+
+    static StartFailure of(UnmetRequirement unmet) {
+        return new StartFailure(
+                Optional.of(unmet.error()),
+                Optional.of("its unit requires " + unmet.description()),
+                Optional.empty(),
+                Optional.of(unmet));
+    }
 
     /**
      * Returns the reason. The journal is quoted only as far as it fits the state, because it also has earlier starts.

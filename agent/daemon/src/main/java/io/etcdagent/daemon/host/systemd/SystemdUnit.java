@@ -245,7 +245,7 @@ public final class SystemdUnit implements EtcdUnit {
 
     private static Stream<UnitName> dependentServices(ServiceProperties properties) {
         return DEPENDENTS.stream()
-                .flatMap(property -> splitNames(properties.values().getOrDefault(property, "")).stream())
+                .flatMap(property -> properties.listUnits(property).stream())
                 .filter(name -> name.endsWith(".service") && !name.startsWith("etcd-agent"))
                 .distinct()
                 .flatMap(name -> parseName(name).stream());
@@ -431,18 +431,15 @@ public final class SystemdUnit implements EtcdUnit {
     }
 
     @Override
-    public Optional<String> findMissingRequirement() throws UnitException {
-        return new RequiredUnits(systemctl).findMissing(unit);
+    public Optional<UnmetRequirement> findUnmetRequirement() throws UnitException {
+        return new RequiredUnits(systemctl).findUnmet(unit);
     }
 
     @Override
     public StartFailure startFailure(UnitState state) throws UnitException {
-        Optional<String> missing = findMissingRequirement();
-        if (missing.isPresent()) {
-            return new StartFailure(
-                    Optional.of(OsError.REQUIREMENT),
-                    Optional.of("its unit requires " + missing.get()),
-                    Optional.empty());
+        Optional<UnmetRequirement> unmet = findUnmetRequirement();
+        if (unmet.isPresent()) {
+            return StartFailure.of(unmet.get());
         }
         Map<String, List<String>> commands =
                 ask(() -> systemctl.showAll(unit, List.of("ExecStartPre", "ExecStartPost")));

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -428,13 +429,40 @@ class SystemdUnitTest {
                 "Requisite | loaded      | not-found |",
                 "Wants     | not-found   | loaded    |"
             })
-    void findMissingRequirement_followsWhatStartNeeds(String property, String first, String second, String expected)
+    void findUnmetRequirement_followsWhatStartNeeds(String property, String first, String second, String expected)
             throws Exception {
         systemd.setProperties(Map.of("LoadState", "loaded", property, "system.slice dev-vdb.device first.service"));
         systemd.setProperties("first.service", Map.of("LoadState", first, "Requires", "etcd.service second.mount"));
         systemd.setProperties("second.mount", Map.of("LoadState", second));
 
-        assertEquals(Optional.ofNullable(expected), unit().findMissingRequirement());
+        assertEquals(
+                Optional.ofNullable(expected), unit().findUnmetRequirement().map(UnmetRequirement::description));
+    }
+
+    @ParameterizedTest
+    @CsvSource(
+            delimiter = '|',
+            value = {
+                "After          | inactive   |    | true",
+                "After          | failed     |    | true",
+                "After          | active     |    | false",
+                "After          | activating |    | false",
+                "After          | inactive   | 17 | false",
+                "After Wants    | inactive   |    | false",
+                "After Requires | failed     |    | false",
+                "Before         | inactive   |    | false"
+            })
+    void findUnmetRequirement_requisite_mustRunOrBeStarted(String others, String state, String job, boolean unmet)
+            throws Exception {
+        Map<String, String> own = new HashMap<>(Map.of("LoadState", "loaded", "Requisite", "vault.service"));
+        Stream.of(others.split(" ", -1)).forEach(property -> own.put(property, "vault.service"));
+        systemd.setProperties(own);
+        systemd.setProperties(
+                "vault.service", Map.of("LoadState", "loaded", "ActiveState", state, "Job", job == null ? "" : job));
+
+        assertEquals(
+                unmet ? Optional.of("vault.service, which is not running") : Optional.empty(),
+                unit().findUnmetRequirement().map(UnmetRequirement::description));
     }
 
     @ParameterizedTest
