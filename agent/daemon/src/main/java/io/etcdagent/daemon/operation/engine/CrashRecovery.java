@@ -9,6 +9,7 @@ import io.etcdagent.daemon.cluster.coordination.DisruptionRecord.StoredDisruptio
 import io.etcdagent.daemon.cluster.coordination.MemberState;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.etcd.model.MemberId;
+import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.systemd.BootIdSource;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
@@ -365,7 +366,8 @@ final class CrashRecovery {
                 return Optional.of(START_FAILED);
             }
             MemberState derived = MemberStates.derive(checkpoint, null, down, isEndedByBoot(checkpoint));
-            return Optional.of(retryStart(derived, memberLabel, "The last error: " + e.getMessage() + "."));
+            return Optional.of(
+                    retryStart(derived, memberLabel, "The last error: " + e.getMessage() + ".", unit.spelling()));
         }
     }
 
@@ -544,7 +546,8 @@ final class CrashRecovery {
                     stopped,
                     stop.isStopForRebuild()
                             ? notice
-                            : notice.withDetail("The disruption record was removed, so other members can be stopped."));
+                            : notice.withDetail(
+                                    "It has no disruption record, so the other hosts take it for a failed member."));
         }
         if (record.disruption().operation().equals(stop.operationId())
                 && record.disruption().phase() != Phase.STOPPED) {
@@ -646,16 +649,17 @@ final class CrashRecovery {
         if (hasStartedEtcd(stored.running()) && lifecycle.isStoppedExternally()) {
             return yieldToExternalStop(stored.running(), stored.node().label());
         }
-        return retryStart(state, stored.node().label(), Gate.summary(failedGates));
+        return retryStart(state, stored.node().label(), Gate.summary(failedGates), unit.spelling());
     }
 
-    private PendingWork retryStart(MemberState state, String memberLabel, String obstacle) {
+    /** Names no cause, which would outlast its repair. The health report has the current one. */
+    static PendingWork retryStart(MemberState state, String memberLabel, String obstacle, Spelling spelling) {
         return new PendingWork.Unfinished(
                 state,
                 Notice.of(memberLabel + " is not healthy yet. The agent retries a failed start by itself.")
                         .withDetail(obstacle)
-                        .withNext(unit.spelling().spell(Steps.AWAIT_AGENT))
-                        .withNext(unit.spelling().spell(Steps.KEEP_DOWN)));
+                        .withNext(spelling.spell(Steps.AWAIT_AGENT))
+                        .withNext(spelling.spell(Steps.KEEP_DOWN)));
     }
 
     /** Keeps the record until the member is healthy, because etcd goes on defragmenting after a crash of the agent. */

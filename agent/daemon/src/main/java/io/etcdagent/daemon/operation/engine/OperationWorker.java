@@ -9,6 +9,7 @@ import io.etcdagent.daemon.operation.OperationServices;
 import io.etcdagent.daemon.operation.PendingWork;
 import io.etcdagent.daemon.operation.comparison.ResultCheck;
 import io.etcdagent.daemon.operation.engine.OperationRegistry.TrackedOperation;
+import io.etcdagent.daemon.operation.gates.Gate;
 import io.etcdagent.daemon.operation.state.OperationCheckpoint;
 import io.etcdagent.protocol.Notice;
 import io.etcdagent.protocol.OperationKind;
@@ -115,8 +116,16 @@ record OperationWorker(
             boolean unhealthy = !state.isChange()
                     && checkpoint.phase() == Phase.VERIFY
                     && !result.gates().isEmpty();
-            slot.setPendingWork(
-                    unhealthy ? new PendingWork.Unfinished(state, notice) : new PendingWork.Cleanup(notice));
+            if (unhealthy && (state == MemberState.STARTING || state == MemberState.RESTARTING)) {
+                slot.setPendingWork(CrashRecovery.retryStart(
+                        state,
+                        run.node().label(),
+                        Gate.summary(result.gates()),
+                        services.localEtcd().spelling()));
+            } else {
+                slot.setPendingWork(
+                        unhealthy ? new PendingWork.Unfinished(state, notice) : new PendingWork.Cleanup(notice));
+            }
         } else if (resumed
                 || (!run.request().dryRun() && canChangePendingWork(checkpoint.plannedState(), result.state()))) {
             resumption.runPass();
