@@ -78,14 +78,31 @@ scenario_units_with_stopped_requisite() {
     assert output_contains 'secrets.service, which is not running'
     assert on_host "$victim" systemctl start secrets.service
     assert exits_with 0 ctl "$victim" restart --dry-run
-    # systemd stops etcd with it.
+    # systemd stops etcd with it. The drop-in is new, but removing it is not the advice.
     assert on_host "$victim" systemctl stop secrets.service
     assert await 30 health_mentions "$victim" 'systemctl start secrets.service'
     assert await 30 health_mentions "$(leader_host)" 'a unit that it requires is not running'
-    assert on_host "$victim" systemctl start secrets.service
-    assert exits_with 0 ctl "$victim" start --settle 0
+    assert exits_with 1 ctl "$victim" start
+    assert exits_with 5 ctl "$victim" health
+    assert output_lacks 'To undo that change'
+    assert output_lacks 'failed to start'
+    assert run_printed "$victim" 'systemctl start secrets'
+    assert await 60 ctl "$victim" restart --dry-run >/dev/null 2>&1
     assert remove_drop_ins "$victim" etcd.service
     assert on_host "$victim" systemctl stop secrets.service
+}
+
+# Nothing shows before the start that the unit will fail.
+scenario_units_with_failing_requirement() {
+    assert select_victim
+    assert on_host "$victim" sh -c 'printf "[Service]\nType=oneshot\nExecStart=/bin/test -e /run/key\n" >/run/systemd/system/unlock.service'
+    assert add_drop_in "$victim" etcd.service '[Unit]' {Requires,After}=unlock.service
+    assert exits_with 1 ctl "$victim" restart
+    assert output_contains 'unlock.service, which has failed'
+    assert exits_with 0 ctl "$victim" stop
+    assert on_host "$victim" touch /run/key
+    assert exits_with 0 ctl "$victim" start --settle 0
+    assert remove_drop_ins "$victim" etcd.service
 }
 
 scenario_units_with_yaml_of_etcd() {

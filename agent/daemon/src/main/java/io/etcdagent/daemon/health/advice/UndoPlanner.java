@@ -16,6 +16,7 @@ import io.etcdagent.daemon.cluster.view.RemainingQuorum.Answer;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
@@ -82,6 +83,10 @@ final class UndoPlanner extends Rows {
     }
 
     private boolean couldExplainCause() {
+        // Starting that unit heals, whereas the undoing would run etcd without something that it was meant to have.
+        if (state.osError().equals(Optional.of(OsError.REQUISITE))) {
+            return false;
+        }
         if (state.failure().isPresent()) {
             return change.couldExplain(state.failure().get());
         }

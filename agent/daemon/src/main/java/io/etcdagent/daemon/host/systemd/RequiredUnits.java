@@ -1,27 +1,29 @@
 package io.etcdagent.daemon.host.systemd;
 
+import io.etcdagent.daemon.host.systemd.UnmetRequirement.Fault;
 import io.etcdagent.systemd.Systemctl;
 import io.etcdagent.systemd.UnitName;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.Map;
-import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /**
- * Finds a unit that a start needs, and that systemd cannot load or will not start. A running service shows neither, and
- * after a refused start, neither its state nor its journal names that unit.
+ * The units that the start of a service needs. A running service does not show that one of them is amiss, and after a
+ * failed start, neither its state nor its journal names that unit.
  */
-record RequiredUnits(Systemctl systemctl) {
+final class RequiredUnits {
 
-    /** The properties that list what a start cannot do without. systemd follows the first two from unit to unit. */
+    /** The properties that list what a start cannot do without. Requisite= starts nothing, and only checks. */
     private static final List<String> REQUIREMENTS = List.of("Requires", "BindsTo", "Requisite");
 
-    private static final List<String> PROPERTIES = Stream.concat(
-                    REQUIREMENTS.stream(), Stream.of("Wants", "After", "LoadState", "ActiveState", "Job"))
+    private static final List<String> STARTS = List.of("Requires", "BindsTo", "Wants");
+    private static final List<String> STARTED_BY = List.of("RequiredBy", "BoundBy", "WantedBy");
+    private static final List<String> PROPERTIES = Stream.of(
+                    STARTS, STARTED_BY, List.of("Requisite", "After", "LoadState", "ActiveState", "Job"))
+            .flatMap(List::stream)
             .toList();
 
     /** What nearly every service requires, and no host that has booted lacks. Slices need no file. */
@@ -33,82 +35,105 @@ record RequiredUnits(Systemctl systemctl) {
     /**
      * A unit that the start needs.
      *
+     * @param isStarted false if systemd only checks that it runs
+     * @param isAwaited whether it is stopped, and the start waits for it. Without After=, systemd goes ahead regardless
      * @param chain how the service comes to need it, as in "a.service, which requires b.mount"
      */
-    private record Requirement(UnitName unit, boolean isStarted, String chain) {
+    private record Requirement(ServiceProperties properties, boolean isStarted, boolean isAwaited, String chain) {
 
-        Requirement next(UnitName other, boolean startsOther) {
-            return new Requirement(other, startsOther, (chain.isEmpty() ? "" : chain + ", which requires ") + other);
+        Requirement next(ServiceProperties other, boolean startsOther) {
+            boolean awaited = isAwaited
+                    && properties.listUnits("After").contains(other.unit().value())
+                    && Set.of("inactive", "failed").contains(other.values().getOrDefault("ActiveState", ""))
+                    && !other.hasJob();
+            return new Requirement(
+                    other, startsOther, awaited, (chain.isEmpty() ? "" : chain + ", which requires ") + other.unit());
         }
 
-        boolean covers(Requirement other) {
-            return unit.equals(other.unit) && (isStarted || !other.isStarted);
+        boolean covers(UnitName unit, boolean startsUnit) {
+            return properties.unit().equals(unit) && (isStarted || !startsUnit);
+        }
+
+        Stream<String> list(List<String> names) {
+            return names.stream().flatMap(name -> properties.listUnits(name).stream());
+        }
+
+        Optional<Fault> findLoadFault() {
+            return switch (properties.values().getOrDefault("LoadState", "")) {
+                case "not-found" -> Optional.of(Fault.MISSING);
+                case "masked" -> Optional.of(Fault.MASKED);
+                case "bad-setting", "error" -> Optional.of(Fault.INVALID);
+                default -> Optional.empty();
+            };
+        }
+
+        UnmetRequirement unmet(Fault fault) {
+            return new UnmetRequirement(properties.unit(), fault, chain);
         }
     }
 
-    /** Returns the first such unit. */
-    Optional<UnmetRequirement> findUnmet(UnitName service) throws UnitException {
-        Map<UnitName, ServiceProperties> read = new LinkedHashMap<>();
-        List<Requirement> found = new ArrayList<>(List.of(new Requirement(service, true, "")));
-        for (int index = 0; index < found.size() && index <= MAX_UNITS; index++) {
-            Requirement requirement = found.get(index);
-            ServiceProperties properties = ServiceProperties.read(systemctl, requirement.unit(), PROPERTIES);
-            read.put(requirement.unit(), properties);
-            Optional<String> fault = describeFault(properties.get("LoadState"));
-            if (index > 0 && fault.isPresent()) {
-                return Optional.of(new UnmetRequirement(
-                        requirement.unit(), /* isStopped= */ false, requirement.chain() + ", which " + fault.get()));
+    /** The service itself, and then what it needs, nearest first. */
+    private final List<Requirement> units;
+
+    private RequiredUnits(List<Requirement> units) {
+        this.units = List.copyOf(units);
+    }
+
+    static RequiredUnits read(Systemctl systemctl, UnitName service) throws UnitException {
+        List<Requirement> found = new ArrayList<>();
+        found.add(new Requirement(ServiceProperties.read(systemctl, service, PROPERTIES), true, true, ""));
+        for (int index = 0; index < found.size(); index++) {
+            Requirement parent = found.get(index);
+            for (String property : parent.isStarted() ? REQUIREMENTS : List.<String>of()) {
+                boolean starts = STARTS.contains(property);
+                for (UnitName unit : listUnits(parent, property)) {
+                    if (found.size() <= MAX_UNITS && found.stream().noneMatch(known -> known.covers(unit, starts))) {
+                        found.add(parent.next(ServiceProperties.read(systemctl, unit, PROPERTIES), starts));
+                    }
+                }
             }
-            if (requirement.isStarted()) {
-                found.addAll(REQUIREMENTS.stream()
-                        .flatMap(property -> listRequirements(requirement, properties, property))
-                        .filter(next -> found.stream().noneMatch(known -> known.covers(next)))
-                        .toList());
-            }
         }
-        return findStoppedRequisite(service, read);
+        return new RequiredUnits(found);
     }
 
-    /**
-     * Requisite= starts nothing: it fails the start unless the unit runs or is about to. That is certain only with
-     * After=, because otherwise systemd does not wait for the answer.
-     */
-    private static Optional<UnmetRequirement> findStoppedRequisite(
-            UnitName service, Map<UnitName, ServiceProperties> units) throws UnitException {
-        ServiceProperties own = Objects.requireNonNull(units.get(service));
-        for (ServiceProperties other : units.values()) {
-            String name = other.unit().value();
-            if (own.listUnits("Requisite").contains(name)
-                    && own.listUnits("After").contains(name)
-                    && Set.of("inactive", "failed").contains(other.get("ActiveState"))
-                    && !other.hasJob()
-                    && units.values().stream().noneMatch(unit -> starts(unit, name))) {
-                return Optional.of(
-                        new UnmetRequirement(other.unit(), /* isStopped= */ true, name + ", which is not running"));
-            }
-        }
-        return Optional.empty();
-    }
-
-    private static boolean starts(ServiceProperties unit, String other) {
-        return Stream.of("Requires", "BindsTo", "Wants")
-                .anyMatch(property -> unit.listUnits(property).contains(other));
-    }
-
-    private static Stream<Requirement> listRequirements(
-            Requirement parent, ServiceProperties properties, String property) {
-        return properties.listUnits(property).stream()
+    private static List<UnitName> listUnits(Requirement parent, String property) {
+        return parent.list(List.of(property))
                 .filter(name -> !ALWAYS_LOADED.contains(name) && !name.endsWith(".slice"))
                 .flatMap(name -> SystemdUnit.parseName(name).stream())
-                .map(unit -> parent.next(unit, !property.equals("Requisite")));
+                .toList();
     }
 
-    private static Optional<String> describeFault(String loadState) {
-        return switch (loadState) {
-            case "not-found" -> Optional.of("does not exist");
-            case "masked" -> Optional.of("is masked");
-            case "bad-setting", "error" -> Optional.of("systemd cannot load");
-            default -> Optional.empty();
-        };
+    /** Returns the first unit that is certain to fail the next start. */
+    Optional<UnmetRequirement> findUnmet() {
+        return required()
+                .flatMap(unit -> unit.findLoadFault().map(unit::unmet).stream())
+                .findFirst()
+                .or(this::findStoppedRequisite);
+    }
+
+    /** Returns a unit that may have failed the last start. That predicts nothing, because the next one tries it again. */
+    Optional<UnmetRequirement> findFailed() {
+        return required()
+                .filter(unit -> unit.isAwaited()
+                        && "failed".equals(unit.properties().values().get("ActiveState")))
+                .findFirst()
+                .map(unit -> unit.unmet(Fault.FAILED));
+    }
+
+    private Optional<UnmetRequirement> findStoppedRequisite() {
+        Set<String> started = units.stream()
+                .filter(Requirement::isStarted)
+                .flatMap(unit -> unit.list(STARTS))
+                .collect(Collectors.toSet());
+        return required()
+                .filter(unit -> unit.isAwaited()
+                        && !started.contains(unit.properties().unit().value())
+                        && unit.list(STARTED_BY).noneMatch(started::contains))
+                .findFirst()
+                .map(unit -> unit.unmet(Fault.STOPPED));
+    }
+
+    private Stream<Requirement> required() {
+        return units.stream().skip(1);
     }
 }

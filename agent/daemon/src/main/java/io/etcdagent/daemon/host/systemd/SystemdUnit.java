@@ -432,22 +432,26 @@ public final class SystemdUnit implements EtcdUnit {
 
     @Override
     public Optional<UnmetRequirement> findUnmetRequirement() throws UnitException {
-        return new RequiredUnits(systemctl).findUnmet(unit);
+        return RequiredUnits.read(systemctl, unit).findUnmet();
     }
 
     @Override
     public StartFailure startFailure(UnitState state) throws UnitException {
-        Optional<UnmetRequirement> unmet = findUnmetRequirement();
+        RequiredUnits required = RequiredUnits.read(systemctl, unit);
+        Optional<UnmetRequirement> unmet = required.findUnmet();
         if (unmet.isPresent()) {
             return StartFailure.of(unmet.get());
         }
         Map<String, List<String>> commands =
                 ask(() -> systemctl.showAll(unit, List.of("ExecStartPre", "ExecStartPost")));
-        return StartFailure.of(
+        StartFailure failure = StartFailure.of(
                 state,
                 commands.getOrDefault("ExecStartPre", List.of()),
                 commands.getOrDefault("ExecStartPost", List.of()),
                 logTail(START_FAILURE_LINES));
+        return failure.error().equals(Optional.of(OsError.DEPENDENCY))
+                ? required.findFailed().map(StartFailure::of).orElse(failure)
+                : failure;
     }
 
     private interface Query<T> {

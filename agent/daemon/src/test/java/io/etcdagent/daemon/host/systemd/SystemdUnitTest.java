@@ -465,6 +465,22 @@ class SystemdUnitTest {
                 unit().findUnmetRequirement().map(UnmetRequirement::description));
     }
 
+    /** A unit that runs is not started again, so its own Requisite= does not matter. */
+    @ParameterizedTest
+    @CsvSource({"inactive, other.target, true", "active, other.target, false", "inactive, wanted.target, false"})
+    void findUnmetRequirement_requisiteOfRequiredUnit_countsIfBothStayStopped(
+            String state, String wantedBy, boolean unmet) throws Exception {
+        systemd.setProperties(Map.of("Requires", "setup.service", "After", "setup.service", "Wants", "wanted.target"));
+        systemd.setProperties(
+                "setup.service", Map.of("ActiveState", state, "Requisite", "vault.service", "After", "vault.service"));
+        systemd.setProperties("vault.service", Map.of("ActiveState", "failed", "WantedBy", wantedBy));
+
+        assertEquals(
+                Optional.of("setup.service, which requires vault.service, which is not running")
+                        .filter(ignored -> unmet),
+                unit().findUnmetRequirement().map(UnmetRequirement::description));
+    }
+
     @ParameterizedTest
     @CsvSource({"/var/lib/etcd, var-lib-etcd", "/.a/b.c_d:e, \\x2ea-b.c_d:e", "/a b/\u00e9, a\\x20b-\\xc3\\xa9"})
     void escapePath_matchesSystemd(String path, String name) {
