@@ -475,6 +475,29 @@ scenario_advice_restore_without_peer_urls() {
     assert has_keys host3 /advice/restored/ 20
 }
 
+# The same restore on every host makes three clusters of one member, each listed at localhost.
+scenario_advice_restore_without_peer_urls_everywhere() {
+    local name
+    assert start_from 3.5
+    assert write_keys host1 /advice/restored 20
+    for name in "${cluster_hosts[@]}"; do
+        assert etcdctl_with_long_timeout host1 snapshot save "$(host_root "$name")/root/saved.db" >/dev/null 2>&1
+    done
+    assert for_each_host kill_etcd
+    for name in "${cluster_hosts[@]}"; do
+        assert on_host "$name" sh -ec "rm -r $(data_directory); etcdutl snapshot restore /root/saved.db --data-dir $(data_directory) 2>/dev/null
+            chown -R etcd: /var/lib/etcd; systemctl start etcd"
+    done
+    assert await 90 prints_step 'member update' host1 health
+    assert output_contains localhost:2380
+    assert run_printed_step host1 'member update'
+    assert await 60 prints_step "ctl join $(client_url host1)" host2 health
+    consent=host2 assert run_printed_step host2 "ctl join $(client_url host1)"
+    assert has_keys host2 /advice/restored/ 20
+    assert recreate_hosts
+    assert collect_report
+}
+
 # The only member adds a second one with a mistyped address, at which a port happens to be open.
 scenario_advice_member_add_costs_quorum() {
     local name

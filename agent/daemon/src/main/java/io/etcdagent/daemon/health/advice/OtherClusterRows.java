@@ -1,11 +1,13 @@
 package io.etcdagent.daemon.health.advice;
 
 import io.etcdagent.daemon.cluster.assessment.Assessment;
+import io.etcdagent.daemon.cluster.steps.EtcdctlCommand;
 import io.etcdagent.daemon.cluster.steps.Steps;
 import io.etcdagent.daemon.cluster.view.ClusterView.MemberObservation;
 import io.etcdagent.daemon.cluster.view.ClusterView.OtherCluster;
 import io.etcdagent.daemon.etcd.model.Alarm;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.NextStep.Condition;
 import io.etcdagent.protocol.Place;
@@ -49,7 +51,7 @@ final class OtherClusterRows extends Rows {
         }
         for (OtherCluster other : target.distinctOtherClusters()) {
             if (!other.joinable()) {
-                steps.add(checkPeerUrl(other));
+                steps.add(correctOwnPeerUrl(other).orElseGet(() -> checkPeerUrl(other)));
                 continue;
             }
             Step keep = Steps.join(other.endpoint())
@@ -95,6 +97,28 @@ final class OtherClusterRows extends Rows {
 
     Plan repairPeers() {
         return askHosts("A join needs peer URLs that accept connections. To find the cause", state.refusingPeers());
+    }
+
+    /**
+     * Returns the step that lets hosts join the cluster on this host, if its member is listed at another peer URL than the
+     * configured one. A restore without --initial-cluster lists it at localhost.
+     */
+    private Optional<Step> correctOwnPeerUrl(OtherCluster other) {
+        boolean isLocal = target.localMember()
+                .filter(member -> hostsOf(Stream.of(other)).equals(List.of(member.hostName())))
+                .isPresent();
+        return state.host().config().stream()
+                .filter(config -> isLocal && target.clusterMismatch().isPresent())
+                .flatMap(config -> other.members().voters().stream()
+                        .flatMap(voter -> PeerUrlChange.find(voter, config.settings()).stream()))
+                .findFirst()
+                .map(change -> Step.here(
+                        "To keep " + other.describe() + ", first correct its peer URL "
+                                + Member.joinUrls(change.member().peerUrls()),
+                        PeerUrlPlanner.update(
+                                change,
+                                EtcdctlCommand.of(
+                                        List.of(other.endpoint()), state.host().config()))));
     }
 
     private static Step checkPeerUrl(OtherCluster other) {

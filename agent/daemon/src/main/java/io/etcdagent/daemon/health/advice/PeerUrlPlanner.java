@@ -127,7 +127,7 @@ final class PeerUrlPlanner extends Rows {
                 update(change, EtcdctlCommand.of(state.target(), state.host().config())));
     }
 
-    private static Etcdctl update(PeerUrlChange change, Etcdctl etcdctl) {
+    static Etcdctl update(PeerUrlChange change, Etcdctl etcdctl) {
         return etcdctl.with(
                 "member", "update", change.member().id().hex(), "--peer-urls=" + change.joinConfiguredUrls());
     }
