@@ -605,7 +605,7 @@ scenario_evidence_first_start_no_address_in_certificates() {
     assert for_each_host queue_etcd_start
     assert for_each_host start_agent
     assert advises_no_replacement host3 4 "certificate.*NAME VERDICT.*Next: Reissue it with $(host_address host3)"
-    for name in "${cluster_hosts[@]}"; do assert reissue_certificate "$name" 30; done
+    for name in "${cluster_hosts[@]}"; do assert add_address_to_certificate "$name"; done
     ends_with_new_cluster
 }
 
@@ -622,6 +622,8 @@ scenario_evidence_first_start_tokens_differ() {
         assert layout_debian "$name"
         assert on_host "$name" systemctl stop etcd
         assert advises_no_replacement "$name" "$status" 'holds no write'
+        # With peers that hang, a report may come before the diagnosis, and then has no command.
+        assert mentions "$name" 'holds no write'
         screen=$output || abort
         assert run_printed "$name" '\[ $(uname'
         assert on_host "$name" sh -c "test -d $(data_directory)/member.unused-*"
@@ -671,6 +673,19 @@ return_database() { run_printed_step "$1" chown && assert restart_etcd_at_once "
 last_good_differs() { [ "$(on_host "$1" cat /var/lib/etcd-agent/last-good.json)" != "$2" ] || { sleep 1; return 1; }; }
 
 # --- Faults ----------------------------------------------------------------------------------------
+
+# Keeps the key, and replaces the file in one step: etcd loads both once it has a quorum, and exits if they do not match.
+add_address_to_certificate() {
+    local file
+    file=$(host_root "$1")/etc/ssl/etcd/ssl/member-$1.pem
+    assert cp -p "$file" "$file.new"
+    assert openssl req -new -key "${file%.pem}-key.pem" -subj "/CN=member-$1" -out "$ca_directory/member-$1.csr"
+    assert openssl x509 -req -in "$ca_directory/member-$1.csr" -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" \
+        -days 30 -out "$file.new" \
+        -extfile <(printf '%s\n' "subjectAltName=DNS:$1,DNS:localhost,IP:$(host_address "$1"),IP:127.0.0.1" extendedKeyUsage=serverAuth,clientAuth)
+    assert cp "$file.new" "$ca_directory/member-$1.pem"
+    assert mv "$file.new" "$file"
+}
 
 # restart_with HOST SETTING
 restart_with() { append_setting "$2" "$1" && assert restart_etcd_at_once "$1"; }
