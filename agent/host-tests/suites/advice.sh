@@ -491,11 +491,14 @@ scenario_advice_restore_without_peer_urls_everywhere() {
     assert await 90 prints_step 'member update' host1 health
     assert output_contains localhost:2380
     assert run_printed_step host1 'member update'
-    assert await 60 prints_step "ctl join $(client_url host1)" host2 health
-    consent=host2 assert run_printed_step host2 "ctl join $(client_url host1)"
-    assert has_keys host2 /advice/restored/ 20
-    assert recreate_hosts
-    assert collect_report
+    for name in host2 host3; do
+        assert await 60 prints_step "ctl join $(client_url host1)" "$name" health
+        consent=$name assert run_printed_step "$name" "ctl join $(client_url host1)"
+        # Clients keep writing to this host, which must not hide that it is a cluster of its own.
+        assert output_contains 'clients have used its etcd as a cluster of one'
+    done
+    assert restore_cluster_state
+    assert has_keys host3 /advice/restored/ 20
 }
 
 # The only member adds a second one with a mistyped address, at which a port happens to be open.

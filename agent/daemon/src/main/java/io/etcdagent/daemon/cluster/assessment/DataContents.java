@@ -22,8 +22,9 @@ import java.util.stream.Collectors;
  * What the local data contains, as far as its files are readable.
  *
  * @param log the end of the WAL
+ * @param busy whether the database is unknown because etcd kept writing to it. Unlike a corrupt one, it is in use
  */
-public record DataContents(LocalData owner, Optional<Database> database, Optional<WalWrites> log) {
+public record DataContents(LocalData owner, Optional<Database> database, Optional<WalWrites> log, boolean busy) {
 
     public static final DataContents UNKNOWN = new DataContents(LocalData.UNKNOWN, Optional.empty(), Optional.empty());
 
@@ -42,16 +43,25 @@ public record DataContents(LocalData owner, Optional<Database> database, Optiona
      */
     public record Database(long revision, long index, Set<MemberId> members, boolean standalone, boolean unused) {}
 
+    public DataContents(LocalData owner, Optional<Database> database, Optional<WalWrites> log) {
+        this(owner, database, log, false);
+    }
+
     /** Reads the files. Works while etcd is running. */
     static DataContents read(Path dataDirectory, Path walDirectory, Keys keys) {
         LocalData owner = LocalData.read(walDirectory);
         Optional<WalWrites> log = readLog(walDirectory);
         boolean noWrites = owner.isAbsent()
                 || log.filter(wal -> wal.count(0, wal.lastIndex()) == 0).isPresent();
-        // etcd replaces a lost database file with an empty one, which says nothing about the writes in the log.
-        Optional<Database> database = readDatabase(MemberFiles.databaseFile(dataDirectory), owner, keys)
-                .filter(file -> noWrites || !file.members().isEmpty());
-        return new DataContents(owner, database, log);
+        try {
+            // etcd replaces a lost database file with an empty one, which says nothing about the writes in the log.
+            Optional<Database> database = Optional.of(
+                            readDatabase(MemberFiles.databaseFile(dataDirectory), owner, keys))
+                    .filter(file -> noWrites || !file.members().isEmpty());
+            return new DataContents(owner, database, log);
+        } catch (IOException | CorruptionException | IllegalArgumentException e) {
+            return new DataContents(owner, Optional.empty(), log, e instanceof MvccStore.FileChangedException);
+        }
     }
 
     /**
@@ -92,32 +102,46 @@ public record DataContents(LocalData owner, Optional<Database> database, Optiona
         }
     }
 
-    private static Optional<Database> readDatabase(Path file, LocalData owner, Keys keys) {
+    private static Database readDatabase(Path file, LocalData owner, Keys keys)
+            throws IOException, CorruptionException {
+        Database database;
         try {
-            return Optional.of(
-                    MvccStore.read(file, store -> describe(store, owner, keys)).value());
+            database = MvccStore.read(file, store -> describe(store, owner)).value();
         } catch (NoSuchFileException e) {
-            return Optional.of(new Database(0, 0, Set.of(), true, true));
-        } catch (IOException | CorruptionException | IllegalArgumentException e) {
-            return Optional.empty();
+            return new Database(0, 0, Set.of(), true, true);
         }
+        return database.standalone() && isUnused(file, keys)
+                ? new Database(database.revision(), database.index(), database.members(), true, true)
+                : database;
     }
 
-    private static Database describe(MvccStore store, LocalData owner, Keys keys)
-            throws IOException, CorruptionException {
+    /** Reads only what takes no scan, so that it fits between two commits of a running etcd. */
+    private static Database describe(MvccStore store, LocalData owner) throws IOException, CorruptionException {
         MvccStore.Info info = store.info();
         long index = info.consistentIndex().orElse(0);
         Set<MemberId> members = store.members().members().stream()
                 .map(member -> MemberId.parse(member.id()))
                 .collect(Collectors.toSet());
         boolean standalone = (index == 0 && owner.isAbsent()) || !hasPeers(store, owner);
-        boolean unused = standalone
-                && info.usedBytes() <= MAX_LISTED_BYTES
+        return new Database(info.revision(), index, members, standalone, false);
+    }
+
+    /** Returns false unless it is proven. The scan of the keys fails if clients keep writing. */
+    private static boolean isUnused(Path file, Keys keys) {
+        try {
+            return MvccStore.read(file, store -> hasOnlyAgentKeys(store, keys)).value();
+        } catch (IOException | CorruptionException | IllegalArgumentException e) {
+            return false;
+        }
+    }
+
+    private static boolean hasOnlyAgentKeys(MvccStore store, Keys keys) throws IOException, CorruptionException {
+        MvccStore.Info info = store.info();
+        return info.usedBytes() <= MAX_LISTED_BYTES
                 && info.users() + info.roles() == 0
                 && store.keys(OptionalLong.empty(), new byte[0]).keys().stream()
                         .allMatch(
                                 key -> new String(key.name(), StandardCharsets.UTF_8).startsWith(keys.prefix() + "/"));
-        return new Database(info.revision(), index, members, standalone, unused);
     }
 
     /** Returns whether another member has actually joined. Being listed in initial-cluster is not sufficient. */

@@ -158,6 +158,9 @@ public record UniqueWrites(Level level, String evidence) {
         if (lastTerm > term) {
             return possible("its log has entries of a later term");
         }
+        if (data.busy()) {
+            return possible("its etcd is writing too fast for its data to be compared");
+        }
         List<Member> members = cluster.members().orElseThrow().members();
         Predicate<MemberId> isStored =
                 id -> data.database().map(file -> file.members().contains(id)).orElse(true);

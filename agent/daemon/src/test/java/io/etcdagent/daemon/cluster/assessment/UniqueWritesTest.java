@@ -145,6 +145,16 @@ final class UniqueWritesTest {
         assertLevel(POSSIBLE);
     }
 
+    /** The same files without a database that is in use are an ordinary member's, whose database is corrupt. */
+    @Test
+    void databaseChangingDuringEveryRead_isPossible() throws IOException {
+        saveDatabase(new byte[100]);
+        DataContents corrupt = read();
+
+        assertLevel(NONE, corrupt);
+        assertLevel(POSSIBLE, new DataContents(corrupt.owner(), corrupt.database(), corrupt.log(), true));
+    }
+
     @Test
     void wipedHost_markBeyondFork_isPossible() {
         FileTree.delete(directory.resolve("member"));
@@ -223,9 +233,13 @@ final class UniqueWritesTest {
     }
 
     private void assertLevel(UniqueWrites.Level expected) {
+        assertLevel(expected, read());
+    }
+
+    private void assertLevel(UniqueWrites.Level expected, DataContents data) {
         boolean listed = cluster.cluster().localMember().isPresent();
         UniqueWrites writes = UniqueWrites.of(
-                read(),
+                data,
                 cluster.observation(),
                 new UniqueWrites.Target(cluster.cluster(), listed, rebuild, reachedIndex, clusterRevision));
         assertEquals(expected, writes.level(), writes.evidence());
