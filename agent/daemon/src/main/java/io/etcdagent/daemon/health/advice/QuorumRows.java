@@ -16,6 +16,7 @@ import io.etcdagent.daemon.cluster.view.Quorum;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
 import io.etcdagent.daemon.etcd.model.UrlHost;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
@@ -57,11 +58,19 @@ final class QuorumRows extends Rows {
     private Plan reachCluster() {
         Step join = Steps.join(List.of());
         if (state.failure().equals(Optional.of(DiagnosisId.SETTINGS_UNLIKE_DATA))) {
+            // No member could dial a loopback address, so the join would be refused.
+            boolean canJoin = state.host().config().stream()
+                    .noneMatch(config -> EtcdSettings.isLoopbackOrWildcard(config.peerUrls()));
             return Plan.manualFix(
                     Step.here("Give etcd that member's settings back. To see which files it reads", Control.SETTINGS),
                     Step.here("Then restart it", Control.RESTART).asSequel(),
-                    join.withPurpose("Only if the data is a copy or a leftover, give it up and join a cluster")
-                            .onlyIf(Condition.LOSS_ACCEPTED));
+                    canJoin
+                            ? join.withPurpose(
+                                            "Only if the data is a copy or a leftover, give it up and join a cluster")
+                                    .onlyIf(Condition.LOSS_ACCEPTED)
+                            : Step.manual(
+                                            "If the data is a copy or a leftover, give etcd this host's own settings instead")
+                                    .asSequel());
         }
         return target.missingInitialPeers().isEmpty()
                 ? Plan.of(RepairAction.JOIN, join.optional())

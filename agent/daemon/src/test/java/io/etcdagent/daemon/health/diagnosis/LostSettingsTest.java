@@ -15,17 +15,24 @@ import java.util.Optional;
 import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.ValueSource;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests an agent that has never seen its cluster, beside an etcd that runs on a member's data. */
 final class LostSettingsTest {
 
     private static final Optional<DiagnosisId> UNLIKE = Optional.of(DiagnosisId.SETTINGS_UNLIKE_DATA);
 
-    /** The default, another host's, and one with a wrong port. */
+    /** A join is offered only with a peer URL at which the other members could reach this host. */
     @ParameterizedTest
-    @ValueSource(strings = {"http://localhost:2380", "https://10.9.9.9:2380", "https://10.0.0.1:2390"})
-    void steps_otherPeerUrl_restoreSettingsBeforeAnyLoss(String url) {
+    @CsvSource({
+        "https://10.9.9.9:2380, true",
+        "https://10.0.0.1:2390, true",
+        "http://localhost:2380, false",
+        "https://127.0.1.1:2380, false",
+        "https://[::1]:2380, false",
+        "https://0.0.0.0:2380, false"
+    })
+    void steps_otherPeerUrl_restoreSettingsBeforeAnyLoss(String url, boolean offersJoin) {
         EvidenceFixture fixture = runningOnDataOf(3).setting("initial-advertise-peer-urls", url);
 
         List<NextStep> steps = fixture.steps();
@@ -33,7 +40,8 @@ final class LostSettingsTest {
         assertEquals(UNLIKE, fixture.assess().failure());
         assertTrue(fixture.assess().cause().contains(url), fixture.assess()::cause);
         assertEquals("systemctl cat etcd.service", steps.get(0).command());
-        assertTrue(NextStep.join(steps).contains("Only if the data is a copy or a leftover"), steps::toString);
+        assertTrue(NextStep.join(steps).contains("the data is a copy or a leftover"), steps::toString);
+        assertEquals(offersJoin, NextStep.join(steps).contains("etcd-agentctl join"), steps::toString);
     }
 
     /** Debian's package leaves a cluster of one, which a new host is meant to give up. */
