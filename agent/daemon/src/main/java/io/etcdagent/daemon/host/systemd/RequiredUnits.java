@@ -39,15 +39,31 @@ final class RequiredUnits {
      * @param isAwaited whether it is stopped, and the start waits for it. Without After=, systemd goes ahead regardless
      * @param chain how the service comes to need it, as in "a.service, which requires b.mount"
      */
-    private record Requirement(ServiceProperties properties, boolean isStarted, boolean isAwaited, String chain) {
+    private record Requirement(
+            ServiceProperties properties,
+            String loadState,
+            String activeState,
+            boolean isStarted,
+            boolean isAwaited,
+            String chain) {
 
-        Requirement next(ServiceProperties other, boolean startsOther) {
+        static Requirement of(ServiceProperties properties, boolean isStarted, boolean isAwaited, String chain)
+                throws UnitException {
+            return new Requirement(
+                    properties,
+                    properties.get("LoadState"),
+                    properties.get("ActiveState"),
+                    isStarted,
+                    isAwaited,
+                    chain);
+        }
+
+        Requirement next(ServiceProperties other, boolean startsOther) throws UnitException {
             boolean awaited = isAwaited
                     && properties.listUnits("After").contains(other.unit().value())
-                    && Set.of("inactive", "failed").contains(other.values().getOrDefault("ActiveState", ""))
+                    && Set.of("inactive", "failed").contains(other.get("ActiveState"))
                     && !other.hasJob();
-            return new Requirement(
-                    other, startsOther, awaited, (chain.isEmpty() ? "" : chain + ", which requires ") + other.unit());
+            return of(other, startsOther, awaited, (chain.isEmpty() ? "" : chain + ", which requires ") + other.unit());
         }
 
         boolean covers(UnitName unit, boolean startsUnit) {
@@ -59,7 +75,7 @@ final class RequiredUnits {
         }
 
         Optional<Fault> findLoadFault() {
-            return switch (properties.values().getOrDefault("LoadState", "")) {
+            return switch (loadState) {
                 case "not-found" -> Optional.of(Fault.MISSING);
                 case "masked" -> Optional.of(Fault.MASKED);
                 case "bad-setting", "error" -> Optional.of(Fault.INVALID);
@@ -81,7 +97,7 @@ final class RequiredUnits {
 
     static RequiredUnits read(Systemctl systemctl, UnitName service) throws UnitException {
         List<Requirement> found = new ArrayList<>();
-        found.add(new Requirement(ServiceProperties.read(systemctl, service, PROPERTIES), true, true, ""));
+        found.add(Requirement.of(ServiceProperties.read(systemctl, service, PROPERTIES), true, true, ""));
         for (int index = 0; index < found.size(); index++) {
             Requirement parent = found.get(index);
             for (String property : parent.isStarted() ? REQUIREMENTS : List.<String>of()) {
@@ -114,8 +130,7 @@ final class RequiredUnits {
     /** Returns a unit that may have failed the last start. That predicts nothing, because the next one tries it again. */
     Optional<UnmetRequirement> findFailed() {
         return required()
-                .filter(unit -> unit.isAwaited()
-                        && "failed".equals(unit.properties().values().get("ActiveState")))
+                .filter(unit -> unit.isAwaited() && unit.activeState().equals("failed"))
                 .findFirst()
                 .map(unit -> unit.unmet(Fault.FAILED));
     }

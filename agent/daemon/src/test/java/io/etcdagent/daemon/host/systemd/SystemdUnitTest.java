@@ -431,9 +431,10 @@ class SystemdUnitTest {
             })
     void findUnmetRequirement_followsWhatStartNeeds(String property, String first, String second, String expected)
             throws Exception {
-        systemd.setProperties(Map.of("LoadState", "loaded", property, "system.slice dev-vdb.device first.service"));
-        systemd.setProperties("first.service", Map.of("LoadState", first, "Requires", "etcd.service second.mount"));
-        systemd.setProperties("second.mount", Map.of("LoadState", second));
+        systemd.setProperties(loaded(Map.of(property, "system.slice dev-vdb.device first.service")));
+        systemd.setProperties(
+                "first.service", loaded(Map.of("LoadState", first, "Requires", "etcd.service second.mount")));
+        systemd.setProperties("second.mount", loaded(Map.of("LoadState", second)));
 
         assertEquals(
                 Optional.ofNullable(expected), unit().findUnmetRequirement().map(UnmetRequirement::description));
@@ -454,11 +455,10 @@ class SystemdUnitTest {
             })
     void findUnmetRequirement_requisite_mustRunOrBeStarted(String others, String state, String job, boolean unmet)
             throws Exception {
-        Map<String, String> own = new HashMap<>(Map.of("LoadState", "loaded", "Requisite", "vault.service"));
+        Map<String, String> own = new HashMap<>(Map.of("Requisite", "vault.service"));
         Stream.of(others.split(" ", -1)).forEach(property -> own.put(property, "vault.service"));
-        systemd.setProperties(own);
-        systemd.setProperties(
-                "vault.service", Map.of("LoadState", "loaded", "ActiveState", state, "Job", job == null ? "" : job));
+        systemd.setProperties(loaded(own));
+        systemd.setProperties("vault.service", loaded(Map.of("ActiveState", state, "Job", job == null ? "" : job)));
 
         assertEquals(
                 unmet ? Optional.of("vault.service, which is not running") : Optional.empty(),
@@ -470,15 +470,33 @@ class SystemdUnitTest {
     @CsvSource({"inactive, other.target, true", "active, other.target, false", "inactive, wanted.target, false"})
     void findUnmetRequirement_requisiteOfRequiredUnit_countsIfBothStayStopped(
             String state, String wantedBy, boolean unmet) throws Exception {
-        systemd.setProperties(Map.of("Requires", "setup.service", "After", "setup.service", "Wants", "wanted.target"));
         systemd.setProperties(
-                "setup.service", Map.of("ActiveState", state, "Requisite", "vault.service", "After", "vault.service"));
-        systemd.setProperties("vault.service", Map.of("ActiveState", "failed", "WantedBy", wantedBy));
+                loaded(Map.of("Requires", "setup.service", "After", "setup.service", "Wants", "wanted.target")));
+        systemd.setProperties(
+                "setup.service",
+                loaded(Map.of("ActiveState", state, "Requisite", "vault.service", "After", "vault.service")));
+        systemd.setProperties("vault.service", loaded(Map.of("ActiveState", "failed", "WantedBy", wantedBy)));
 
         assertEquals(
                 Optional.of("setup.service, which requires vault.service, which is not running")
                         .filter(ignored -> unmet),
                 unit().findUnmetRequirement().map(UnmetRequirement::description));
+    }
+
+    @ParameterizedTest
+    @CsvSource({"LoadState, loaded", "ActiveState, active"})
+    void findUnmetRequirement_stateNotReported_throws(String property, String value) throws Exception {
+        systemd.setProperties(loaded(Map.of("Requires", "vault.service")));
+        systemd.setProperties("vault.service", Map.of(property, value));
+
+        assertThrows(UnitException.class, () -> unit().findUnmetRequirement());
+    }
+
+    /** Adds the states of a running unit, unless others are given. */
+    private static Map<String, String> loaded(Map<String, String> properties) {
+        Map<String, String> all = new HashMap<>(Map.of("LoadState", "loaded", "ActiveState", "active"));
+        all.putAll(properties);
+        return all;
     }
 
     @ParameterizedTest
