@@ -111,6 +111,7 @@ final class OtherClusterRows extends Rows {
                 .filter(config -> isLocal && target.clusterMismatch().isPresent())
                 .flatMap(config -> other.members().voters().stream()
                         .flatMap(voter -> PeerUrlChange.find(voter, config.settings()).stream()))
+                .filter(change -> !change.isPossibleAlias())
                 .findFirst()
                 .map(change -> Step.here(
                         "To keep " + other.describe() + ", first correct its peer URL "
