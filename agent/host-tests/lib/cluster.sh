@@ -48,8 +48,12 @@ create_ca() {
 
 # sign_certificate NAME SANS [DAYS]: creates NAME.pem and NAME-key.pem, for servers and clients.
 sign_certificate() {
-    openssl req -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj "/CN=$1" \
-        -keyout "$ca_directory/$1-key.pem" 2>/dev/null |
+    openssl genpkey -algorithm ec -pkeyopt ec_paramgen_curve:prime256v1 -out "$ca_directory/$1-key.pem" && sign_key "$@"
+}
+
+# sign_key NAME SANS [DAYS]: creates NAME.pem for the existing key.
+sign_key() {
+    openssl req -new -key "$ca_directory/$1-key.pem" -subj "/CN=$1" |
         openssl x509 -req -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" -CAcreateserial -days "${3:-30}" \
             -extfile <(printf 'subjectAltName=%s\nextendedKeyUsage=serverAuth,clientAuth\n' "$2") \
             -out "$ca_directory/$1.pem" 2>/dev/null

@@ -679,11 +679,8 @@ add_address_to_certificate() {
     local file
     file=$(host_root "$1")/etc/ssl/etcd/ssl/member-$1.pem
     assert cp -p "$file" "$file.new"
-    assert openssl req -new -key "${file%.pem}-key.pem" -subj "/CN=member-$1" -out "$ca_directory/member-$1.csr"
-    assert openssl x509 -req -in "$ca_directory/member-$1.csr" -CA "$ca_directory/ca.pem" -CAkey "$ca_directory/ca-key.pem" \
-        -days 30 -out "$file.new" \
-        -extfile <(printf '%s\n' "subjectAltName=DNS:$1,DNS:localhost,IP:$(host_address "$1"),IP:127.0.0.1" extendedKeyUsage=serverAuth,clientAuth)
-    assert cp "$file.new" "$ca_directory/member-$1.pem"
+    assert sign_key "member-$1" "DNS:$1,DNS:localhost,IP:$(host_address "$1"),IP:127.0.0.1"
+    assert cp "$ca_directory/member-$1.pem" "$file.new"
     assert mv "$file.new" "$file"
 }
 
