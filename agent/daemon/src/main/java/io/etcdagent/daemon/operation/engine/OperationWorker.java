@@ -110,26 +110,29 @@ record OperationWorker(
         if (checkpoint.holdDownReason() != null) {
             resumption.runPass();
         } else if (result.unfinished()) {
-            Notice notice = result.notice().asCauseOf(checkpoint.kind().displayName() + " is not finished.");
-            // A member that has failed its start gates can be recovered before the first pass of crash recovery.
-            MemberState state = checkpoint.plannedState().at(checkpoint.phase());
-            boolean unhealthy = !state.isChange()
-                    && checkpoint.phase() == Phase.VERIFY
-                    && !result.gates().isEmpty();
-            if (unhealthy && (state == MemberState.STARTING || state == MemberState.RESTARTING)) {
-                slot.setPendingWork(CrashRecovery.retryStart(
-                        state,
-                        run.node().label(),
-                        Gate.summary(result.gates()),
-                        services.localEtcd().spelling()));
-            } else {
-                slot.setPendingWork(
-                        unhealthy ? new PendingWork.Unfinished(state, notice) : new PendingWork.Cleanup(notice));
-            }
+            slot.setPendingWork(describeUnfinished(run, result));
         } else if (resumed
                 || (!run.request().dryRun() && canChangePendingWork(checkpoint.plannedState(), result.state()))) {
             resumption.runPass();
         }
+    }
+
+    private PendingWork describeUnfinished(OperationRun run, OperationResult result) {
+        OperationCheckpoint checkpoint = run.checkpoint();
+        // A member that has failed its start gates can be recovered before the first pass of crash recovery.
+        MemberState state = checkpoint.plannedState().at(checkpoint.phase());
+        boolean unhealthy = !state.isChange()
+                && checkpoint.phase() == Phase.VERIFY
+                && !result.gates().isEmpty();
+        if (unhealthy && (state == MemberState.STARTING || state == MemberState.RESTARTING)) {
+            return CrashRecovery.retryStart(
+                    state,
+                    run.node().label(),
+                    Gate.summary(result.gates()),
+                    services.localEtcd().spelling());
+        }
+        Notice notice = result.notice().asCauseOf(checkpoint.kind().displayName() + " is not finished.");
+        return unhealthy ? new PendingWork.Unfinished(state, notice) : new PendingWork.Cleanup(notice);
     }
 
     /** Returns false if the caller need not wait for a pass of crash recovery. */
