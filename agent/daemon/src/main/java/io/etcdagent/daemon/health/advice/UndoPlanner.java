@@ -16,8 +16,8 @@ import io.etcdagent.daemon.cluster.view.RemainingQuorum.Answer;
 import io.etcdagent.daemon.cluster.view.Symptom;
 import io.etcdagent.daemon.etcd.settings.NextStart;
 import io.etcdagent.daemon.etcd.settings.PeerUrlChange;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.OsError;
-import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.Action.Show;
@@ -79,14 +79,12 @@ final class UndoPlanner extends Rows {
         return !untried
                 && !change.movesData()
                 && couldExplainCause()
+                // Starting that unit heals, whereas the undoing would run etcd without something that it should have.
+                && !state.osError().equals(Optional.of(OsError.REQUISITE))
                 && !(state.process() == ProcessState.RUNNING && (mayBeStarting() || cluster.waitsForOthers()));
     }
 
     private boolean couldExplainCause() {
-        // Starting that unit heals, whereas the undoing would run etcd without something that it was meant to have.
-        if (state.osError().equals(Optional.of(OsError.REQUISITE))) {
-            return false;
-        }
         if (state.failure().isPresent()) {
             return change.couldExplain(state.failure().get());
         }
@@ -264,7 +262,7 @@ final class UndoPlanner extends Rows {
                                     + " once the other members are healthy, because the kubelet then restarts etcd"));
         }
         Step undo = items.stream().anyMatch(ConfigItem::isOfUnit)
-                ? Step.here(purpose + ", and reload the unit", PendingRestart.RELOAD_UNITS)
+                ? Step.here(purpose + ", and reload the unit", UnitSpelling.RELOAD_UNITS)
                 : Step.manual(purpose + (apply.isEmpty() ? "; etcd needs no restart" : ""));
         return Plan.manualFix(undo).or(apply.stream().toList());
     }

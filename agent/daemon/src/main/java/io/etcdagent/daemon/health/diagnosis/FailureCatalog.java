@@ -34,12 +34,12 @@ import io.etcdagent.daemon.etcd.tls.CertificateFile;
 import io.etcdagent.daemon.health.advice.FindingSteps;
 import io.etcdagent.daemon.health.diagnosis.Failure.Severity;
 import io.etcdagent.daemon.health.resources.Thresholds;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.LogLine;
 import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.systemd.UnmetRequirement;
-import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.daemon.space.MemberQuotas;
 import io.etcdagent.protocol.Action;
@@ -807,8 +807,7 @@ final class FailureCatalog {
                         + "Restore the file, or correct the unit";
             default -> "Correct the command or setting, or create what is missing";
         };
-        return List.of(
-                Step.here(fix, Control.SETTINGS), Step.here("Reload the unit", new Shell("systemctl daemon-reload")));
+        return List.of(Step.here(fix, Control.SETTINGS), Step.here("Reload the unit", UnitSpelling.RELOAD_UNITS));
     }
 
     /** Returns no step if etcd has only waited for a quorum, or has another fault. */
@@ -820,7 +819,7 @@ final class FailureCatalog {
         return (loading || repeats) && evidence.findings().localFault().isEmpty()
                 ? List.of(Step.here(
                         "Raise TimeoutStartSec= in " + evidence.node().unitName() + ", and reload the unit",
-                        PendingRestart.RELOAD_UNITS))
+                        UnitSpelling.RELOAD_UNITS))
                 : List.of();
     }
 

@@ -24,6 +24,8 @@ import java.util.stream.Collectors;
  */
 public record UnitSpelling(String unit, Supplier<LogPlace> log) implements Spelling {
 
+    public static final Shell RELOAD_UNITS = new Shell("systemctl daemon-reload");
+
     /**
      * Where a unit's output can be read.
      *

@@ -40,7 +40,7 @@ public record UnmetRequirement(UnitName unit, Fault fault, String chain) {
     public Step remedy() {
         return switch (fault) {
             case MISSING, MASKED, INVALID ->
-                Step.here("Restore that unit, or remove the dependency. Then", new Shell("systemctl daemon-reload"));
+                Step.here("Restore that unit, or remove the dependency. Then", UnitSpelling.RELOAD_UNITS);
             case STOPPED ->
                 Step.here(
                         "Start that unit, unless somebody is working on it",

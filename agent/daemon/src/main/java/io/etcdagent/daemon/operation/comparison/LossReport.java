@@ -5,7 +5,6 @@ import io.etcdagent.daemon.host.spelling.Guides;
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.operation.preflight.MemberSetup;
-import io.etcdagent.daemon.operation.preflight.PendingRestart;
 import io.etcdagent.protocol.Action.Operate;
 import io.etcdagent.protocol.NextStep;
 import io.etcdagent.protocol.Notice;
@@ -53,7 +52,7 @@ record LossReport(Comparison comparison, List<Loss> losses, Spelling spelling) {
             case TARGET_VERSION -> withInstalledProgram(notice);
             case RELOAD_NEEDED ->
                 notice.withDetail("Have systemd load it, and restart the member again.")
-                        .withNext(spelling.here("To apply it", PendingRestart.RELOAD_UNITS, Operate.RESTART));
+                        .withNext(spelling.here("To apply it", UnitSpelling.RELOAD_UNITS, Operate.RESTART));
             case SETTINGS_NOT_APPLIED -> notice.withNext(spelling.here("To apply them", Operate.RESTART));
             case CLUSTER_ID, ROLES, SERVICES -> notice.withNext(NextStep.findCause());
         };

@@ -2,6 +2,7 @@ package io.etcdagent.daemon.operation.preflight;
 
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.host.files.Volumes;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.EtcdUnit;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding.Kind;
@@ -29,7 +30,7 @@ public record BootVolumeCheck(EtcdUnit unit, Supplier<Optional<LocalMember>> set
                             "etcd's data is on a volume at " + mountPoint + ", which no unit mounts at boot.",
                             List.of(Step.here(
                                     "Add it to /etc/fstab without noauto, or enable its mount unit. Then",
-                                    PendingRestart.RELOAD_UNITS))));
+                                    UnitSpelling.RELOAD_UNITS))));
                 }
             }
         } catch (IOException | UnitException e) {

@@ -21,6 +21,7 @@ import io.etcdagent.daemon.etcd.settings.SourcedValue;
 import io.etcdagent.daemon.host.files.AtomicFile;
 import io.etcdagent.daemon.host.files.Volumes;
 import io.etcdagent.daemon.host.spelling.KubeadmSpelling;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.daemon.host.systemd.ProcessLauncher;
 import io.etcdagent.daemon.host.systemd.UnitException;
 import io.etcdagent.daemon.host.time.Deadline;
@@ -256,7 +257,7 @@ public final class HostPreflight implements Preflight {
                     Kind.RELOAD_PENDING,
                     "The files of " + nextStart.unit()
                             + " have changed since systemd loaded them. Until a reload, etcd starts as before.",
-                    List.of(Step.here("To load them", PendingRestart.RELOAD_UNITS))));
+                    List.of(Step.here("To load them", UnitSpelling.RELOAD_UNITS))));
         }
         List<Path> environmentFiles = nextStart.sources().environmentFiles();
         Optional<Path> configFile = EtcdSettings.of(

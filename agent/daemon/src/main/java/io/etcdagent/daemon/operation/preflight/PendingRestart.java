@@ -2,8 +2,8 @@ package io.etcdagent.daemon.operation.preflight;
 
 import io.etcdagent.daemon.host.spelling.Spelling;
 import io.etcdagent.daemon.host.spelling.Spelling.Supervisor;
+import io.etcdagent.daemon.host.spelling.UnitSpelling;
 import io.etcdagent.protocol.Action.Control;
-import io.etcdagent.protocol.Action.Shell;
 import io.etcdagent.protocol.Action.StartRollout;
 import io.etcdagent.protocol.HealthReport.CheckState;
 import io.etcdagent.protocol.HealthReport.CheckView;
@@ -38,8 +38,7 @@ public record PendingRestart(
 
     public static final PendingRestart NONE = new PendingRestart(List.of(), Optional.empty());
 
-    public static final Shell RELOAD_UNITS = new Shell("systemctl daemon-reload");
-    public static final NextStep RELOAD = NextStep.here("To load the unit's files", RELOAD_UNITS);
+    public static final NextStep RELOAD = NextStep.here("To load the unit's files", UnitSpelling.RELOAD_UNITS);
 
     public PendingRestart(List<String> reasons, Optional<Notice> error) {
         this(reasons, error, /* reloadNeeded= */ false, /* binaryReplaced= */ false);
