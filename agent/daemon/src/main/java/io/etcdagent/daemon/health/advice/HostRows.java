@@ -18,6 +18,7 @@ import io.etcdagent.daemon.host.systemd.OsError;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.protocol.Action.Control;
 import io.etcdagent.protocol.Action.Show;
+import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.GateId;
 import io.etcdagent.protocol.RepairAction;
 import io.etcdagent.protocol.Step;
@@ -114,7 +115,11 @@ final class HostRows extends Rows {
 
     /** Returns whether etcd is down but could serve with its data. Otherwise even a safe start is not advised. */
     boolean couldServe() {
-        return isDown() && !state.needsNewData() && state.data() != Data.SUSPECT && !hasAlarm(Alarm.Type.CORRUPT);
+        return isDown()
+                && !state.needsNewData()
+                && state.data() != Data.SUSPECT
+                && !hasAlarm(Alarm.Type.CORRUPT)
+                && !state.failure().equals(Optional.of(DiagnosisId.SETTINGS_UNLIKE_DATA));
     }
 
     Plan start() {

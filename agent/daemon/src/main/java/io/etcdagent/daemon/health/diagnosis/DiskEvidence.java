@@ -18,10 +18,12 @@ import io.etcdagent.daemon.etcd.model.ClusterId;
 import io.etcdagent.daemon.etcd.model.Member;
 import io.etcdagent.daemon.etcd.model.MemberId;
 import io.etcdagent.daemon.etcd.model.MemberStatus;
+import io.etcdagent.daemon.etcd.settings.EtcdSettings;
 import io.etcdagent.daemon.etcd.settings.LocalMember;
 import io.etcdagent.daemon.health.diagnosis.Evidence.ConditionResult;
 import io.etcdagent.daemon.health.resources.NodeMeasurements.DiskSpace;
 import io.etcdagent.daemon.host.systemd.LogLine;
+import io.etcdagent.daemon.host.systemd.ServiceResult;
 import io.etcdagent.daemon.host.systemd.UnitState;
 import io.etcdagent.daemon.operation.preflight.PreflightFinding;
 import io.etcdagent.datadir.wal.WalCorruption;
@@ -386,7 +388,7 @@ record DiskEvidence(
     }
 
     /**
-     * Returns the member that owns the data, if that has peers and etcd runs with none of its peer URLs. An agent that has
+     * Returns the member that owns the data, if that has peers and etcd has none of its peer URLs. An agent that has
      * never seen the cluster then finds it neither in the data nor in the settings.
      */
     static Optional<Member> findOwnerAtOtherUrl(Evidence evidence) {
@@ -398,7 +400,13 @@ record DiskEvidence(
                 evidence.localConfig().filter(local -> local.settings().isCertain());
         boolean knowsNoPeer = evidence.cluster().members().isEmpty()
                 && evidence.cluster().missingInitialPeers().isEmpty();
-        if (!knowsNoPeer || !evidence.observation().isEtcdRunning() || stored.size() <= 1 || config.isEmpty()) {
+        if (!knowsNoPeer || stored.size() <= 1 || config.isEmpty()) {
+            return Optional.empty();
+        }
+        // A stopped etcd with a usable address may be waiting for a rebuild from a disk that was moved to this host.
+        boolean wasTried = evidence.observation().isEtcdRunning()
+                || evidence.observation().unitMatches(unit -> unit.result() == ServiceResult.TIMEOUT);
+        if (!wasTried && !EtcdSettings.isLoopbackOrWildcard(config.get().peerUrls())) {
             return Optional.empty();
         }
         ConfiguredMember configured = ConfiguredMember.of(config.get(), Optional.empty());

@@ -865,7 +865,7 @@ final class FailureCatalog {
                     SourcedValue<List<URI>> urls =
                             evidence.localConfig().orElseThrow().settings().urls("initial-advertise-peer-urls");
                     return "etcd's settings do not match its data, which is that of " + owner.label() + " at "
-                            + Member.joinUrls(owner.peerUrls()) + ". It runs with the peer URL "
+                            + Member.joinUrls(owner.peerUrls()) + ". They give it the peer URL "
                             + Redaction.redactUrls(Member.joinUrls(urls.value())) + " (" + urls.source() + ").";
                 })
                 .orElse("etcd's settings do not match its data.");

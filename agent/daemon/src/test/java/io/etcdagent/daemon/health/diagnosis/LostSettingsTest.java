@@ -7,6 +7,8 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import io.etcdagent.daemon.cluster.assessment.LocalData;
 import io.etcdagent.daemon.cluster.assessment.RebuildSource;
 import io.etcdagent.daemon.etcd.model.Member;
+import io.etcdagent.daemon.host.systemd.UnitState;
+import io.etcdagent.daemon.host.systemd.UnitState.ActiveState;
 import io.etcdagent.daemon.testing.ClusterFixture;
 import io.etcdagent.protocol.DiagnosisId;
 import io.etcdagent.protocol.NextStep;
@@ -17,7 +19,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
 
-/** Tests an agent that has never seen its cluster, beside an etcd that runs on a member's data. */
+/** Tests an agent that has never seen its cluster, beside an etcd that has a member's data. */
 final class LostSettingsTest {
 
     private static final Optional<DiagnosisId> UNLIKE = Optional.of(DiagnosisId.SETTINGS_UNLIKE_DATA);
@@ -44,6 +46,23 @@ final class LostSettingsTest {
         assertEquals(offersJoin, NextStep.join(steps).contains("etcd-agentctl join"), steps::toString);
     }
 
+    /** Only a stopped etcd with a usable peer URL may be meant for a rebuild on a new host. */
+    @ParameterizedTest
+    @CsvSource({
+        "FAILED, timeout, http://localhost:2380, true",
+        "FAILED, timeout, https://10.9.9.9:2380, true",
+        "INACTIVE, success, http://localhost:2380, true",
+        "INACTIVE, success, https://10.9.9.9:2380, false"
+    })
+    void steps_etcdIsDown_stillRestoreSettingsFirst(ActiveState state, String result, String url, boolean blamed) {
+        EvidenceFixture fixture = onDataOf(3, EvidenceFixture.unit(state, "dead", result, 0, 0))
+                .setting("initial-advertise-peer-urls", url);
+
+        assertEquals(blamed, UNLIKE.equals(fixture.assess().failure()), fixture.assess()::cause);
+        List<NextStep> steps = fixture.steps();
+        assertEquals(blamed, "systemctl cat etcd.service".equals(steps.get(0).command()), steps::toString);
+    }
+
     /** Debian's package leaves a cluster of one, which a new host is meant to give up. */
     @Test
     void assess_sameUrlOrClusterOfOne_blamesNoSetting() {
@@ -64,10 +83,14 @@ final class LostSettingsTest {
     }
 
     private static EvidenceFixture runningOnDataOf(int size) {
+        return onDataOf(size, EvidenceFixture.WAITING);
+    }
+
+    private static EvidenceFixture onDataOf(int size, UnitState unit) {
         List<Member> stored = IntStream.rangeClosed(1, size)
                 .mapToObj(number -> ClusterFixture.member(number, "m" + number, false))
                 .toList();
-        return EvidenceFixture.down(3, EvidenceFixture.WAITING)
+        return EvidenceFixture.down(3, unit)
                 .cluster(cluster -> cluster.noMemberList().local(Optional.empty()))
                 .storedData(new LocalData(
                         LocalData.State.PRESENT,
