@@ -27,12 +27,12 @@ has_no_swap_leftovers() {
     [ -z "$output" ] || fail "left over: $output"
 }
 
-# put_repeatedly KEY VALUE COUNT: one curl process is much faster than an etcdctl process for each write.
+# put_repeatedly KEY VALUE COUNT [HOST]: one curl process is much faster than an etcdctl process for each write.
 put_repeatedly() {
     printf '{"key":"%s","value":"%s"}' "$(printf %s "$1" | base64)" "$(printf %s "$2" | base64 -w 0)" >"$hosts_work/put.json"
     run_on_bridge curl --silent --show-error --fail --fail-early --max-time 60 --data-binary "@$hosts_work/put.json" \
         --cacert "$ca_directory/ca.pem" --cert "$ca_directory/client.pem" --key "$ca_directory/client-key.pem" \
-        "$(client_url host1)/v3/kv/put?[1-$3]" >/dev/null
+        "$(client_url "${4:-host1}")/v3/kv/put?[1-$3]" >/dev/null
 }
 
 # fill_wal MEGABYTES: a segment has 64 MB.

@@ -23,6 +23,11 @@ other_ca() {
 break_setting() { echo ETCD_QUOTA_BACKEND_BYTES=8G >>"$(host_root "$1")/etc/default/etcd"; }
 repair_setting() { on_host "$1" sed -i /^ETCD_QUOTA_BACKEND_BYTES=8G/d /etc/default/etcd; }
 
+block_peer_port() {
+    in_network_of "$1" nft 'add table inet test; add chain inet test in { type filter hook input priority 0; }
+        add rule inet test in iifname != lo tcp dport 2380 tcp flags & (syn|ack) == syn reject with icmpx admin-prohibited'
+}
+
 # drop_packets FROM TO [MATCH…]: until flush_firewall TO. Unlike block_peer_port, it also affects established connections.
 drop_packets() {
     in_network_of "$2" nft "add table inet test; add chain inet test in { type filter hook input priority 0; }

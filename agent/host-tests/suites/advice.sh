@@ -267,6 +267,40 @@ scenario_advice_no_start_beside_fork() {
     assert has_keys host3 /advice/forked/ 3
 }
 
+# The fork has the same IDs. Its log is at first shorter than that of the cluster, which keeps serving, and then longer.
+scenario_advice_fork_is_no_loss_of_the_cluster() {
+    local name
+    assert make_leader host1
+    assert on_host host3 systemctl stop etcd
+    assert write_keys host1 /advice/original 20
+    # The others would exit if the fork could tell them that it has removed them.
+    assert block_peer_port host3
+    assert append_setting ETCD_FORCE_NEW_CLUSTER=true host3
+    assert on_host host3 systemctl start etcd
+    assert remove_setting ETCD_FORCE_NEW_CLUSTER host3
+    assert shows_first_screen host3 'Two clusters'
+    assert output_lacks 'lost acknowledged writes'
+    assert shows_first_screen host1 'Two clusters'
+    [[ $(printed_steps | head -n 1) = *'cluster of host1 and host2 '*'on host3'* ]] || abort "host3 counts as part of the cluster: $output"
+    assert await 180 overtake_cluster host3 host1
+    assert await_high_water_mark "$(status_field host3 raftIndex)" host3
+    assert on_host host3 systemctl stop etcd
+    assert flush_firewall host3
+    for name in "${cluster_hosts[@]}"; do
+        assert shows_first_screen "$name" host3
+        assert output_lacks 'lost acknowledged writes'
+    done
+    assert await 60 prints_step 'ctl recover' host3 health
+    consent=host3 assert run_printed_step host3 'ctl recover'
+    assert restore_cluster_state
+    assert has_keys host3 /advice/original/ 20
+}
+
+# overtake_cluster HOST OTHER: writes to the first, and returns whether its log is then far longer than the other's.
+overtake_cluster() {
+    put_repeatedly /advice/fork lost 1000 "$1" && [ "$(status_field "$1" raftIndex)" -gt $(($(status_field "$2" raftIndex) + 3000)) ]
+}
+
 # Only the preflight finds the second fault, which has to be fixed first.
 scenario_advice_diagnose_agrees_with_refusal() {
     expected_down=(host3)
@@ -497,6 +531,8 @@ scenario_advice_restore_without_peer_urls_everywhere() {
         # Clients keep writing to this host, which must not hide that it is a cluster of its own.
         assert output_contains 'clients have used its etcd as a cluster of one'
     done
+    assert await 60 prints_step accept-rollback host1 health
+    assert run_printed_step host1 accept-rollback
     assert restore_cluster_state
     assert has_keys host3 /advice/restored/ 20
 }

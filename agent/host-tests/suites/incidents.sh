@@ -481,11 +481,6 @@ history_has() {
 # pause_host HOST SECONDS: suspends etcd and its agent together.
 pause_host() { on_host "$1" sh -c "systemctl kill -s STOP etcd-agent etcd && sleep $2 && systemctl kill -s CONT etcd etcd-agent"; }
 
-block_peer_port() {
-    in_network_of "$1" nft 'add table inet test; add chain inet test in { type filter hook input priority 0; }
-        add rule inet test in iifname != lo tcp dport 2380 tcp flags & (syn|ack) == syn reject with icmpx admin-prohibited'
-}
-
 # limit_files HOST COUNT: etcd reserves 150 descriptors for itself.
 limit_files() { on_host "$1" setpriv --reuid etcd --regid etcd --clear-groups prlimit --pid "$(main_pid "$1" etcd)" --nofile="$2:"; }
 

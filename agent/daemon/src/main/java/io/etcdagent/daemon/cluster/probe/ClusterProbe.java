@@ -78,6 +78,8 @@ public final class ClusterProbe {
      */
     private static final Duration STORED_LIST_AGE = Duration.ofMinutes(1);
 
+    private static final String OTHER_LIST = "it serves a different member list";
+
     /** Timeout of a whole probe. Members that do not respond in time are reported as unreachable. */
     static final Duration PROBE_TIMEOUT = Duration.ofSeconds(6);
 
@@ -151,6 +153,21 @@ public final class ClusterProbe {
             boolean readSucceeded =
                     readFailure.isEmpty() && status.isPresent() && !status.get().learner();
             return readSucceeded ? list : Optional.empty();
+        }
+
+        /**
+         * Returns whether this member has a quorum of its own, without the other. A membership change during the probe
+         * also makes the lists differ, but leaves both with the same leader.
+         */
+        private boolean isForkedFrom(ProbeResponse other) {
+            return confirmedList().isPresent()
+                    && other.confirmedList().isPresent()
+                    && list.orElseThrow()
+                            .find(other.status.orElseThrow().memberId())
+                            .isEmpty()
+                    && !status.orElseThrow()
+                            .leader()
+                            .equals(other.status.orElseThrow().leader());
         }
     }
 
@@ -235,7 +252,7 @@ public final class ClusterProbe {
             responses.replaceAll(
                     (target, response) -> response.confirmedList().orElse(list).equals(list)
                             ? response
-                            : target.noResponse(Optional.of("it serves a different member list")));
+                            : target.noResponse(Optional.of(OTHER_LIST)));
             for (Member member : list.members()) {
                 observations.add(ProbeTarget.of(member).findResponse(responses).toObservation(member));
             }
@@ -327,7 +344,11 @@ public final class ClusterProbe {
         }
         List<MemberObservation> observations = new ArrayList<>();
         for (Member member : list.map(MemberList::members).orElse(List.of())) {
-            observations.add(targetFor(member).findResponse(responses).toObservation(member));
+            ProbeResponse response = targetFor(member).findResponse(responses);
+            MemberObservation observation = response.toObservation(member);
+            boolean forked = responses.values().stream().anyMatch(response::isForkedFrom);
+            observations.add(
+                    forked && !response.list().equals(list) ? observation.withReadFailure(OTHER_LIST) : observation);
         }
         for (MemberObservation observation : List.copyOf(observations)) {
             if (observation.isHealthy() && observation.isLeader()) {

@@ -190,9 +190,12 @@ public final class OtherClusterDetector implements AutoCloseable {
         Optional<ClusterId> clusterId = view.clusterId();
         Set<URI> urls = new TreeSet<>(suspectEndpoints);
         for (MemberObservation observation : view.observations()) {
-            // If voters serve reads but the list is unconfirmed, they returned different lists.
+            // If voters serve reads but the list is unconfirmed, they returned different lists. The probe does not
+            // count a forked member as healthy.
             boolean disagrees = view.isListUnconfirmed()
-                    && observation.isHealthy()
+                    && (observation.isHealthy()
+                            || (observation.status().isPresent()
+                                    && !view.servingVoters().isEmpty()))
                     && !observation.member().learner();
             URI url = observation.endpoint().orElse(null);
             if (url != null

@@ -48,6 +48,7 @@ import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.jspecify.annotations.Nullable;
 import org.slf4j.Logger;
@@ -656,12 +657,13 @@ public final class RollbackDetector implements AutoCloseable {
      * status is requested again after a linearizable read.
      */
     private void checkForLostWrites(HealthObservation observation, MemberList list) {
-        Mark highest = list.members().stream()
+        List<Member> witnesses = findWitnesses(observation.cluster(), list);
+        Mark highest = witnesses.stream()
                 .map(member -> durableMark(member.id(), observation))
                 .flatMap(Optional::stream)
                 .reduce(Mark.NONE, Mark::merge);
         if (!highest.equals(Mark.NONE) && highest.isBehind(clusterMark) && !isLocalFinding(lostWrites)) {
-            list.members().stream()
+            witnesses.stream()
                     .filter(member -> durableMark(member.id(), observation).isPresent())
                     .map(member -> readPosition(member, observation.cluster()))
                     .flatMap(Optional::stream)
@@ -672,10 +674,25 @@ public final class RollbackDetector implements AutoCloseable {
                         lostWrites = loss;
                     });
         }
-        // A member that was forked off serves alone, while the agent may still be recording the original cluster.
-        if (list.voters().size() > 1 || !observation.cluster().isListUnconfirmed()) {
-            clusterMark = clusterMark.merge(highest);
+        clusterMark = clusterMark.merge(highest);
+    }
+
+    /**
+     * Returns the members whose position is that of the cluster. If members confirm different lists, one may have been
+     * forked off. It then has the expected IDs, but shares its leader with no other member.
+     */
+    private static List<Member> findWitnesses(ClusterView view, MemberList list) {
+        if (!view.isListUnconfirmed()) {
+            return list.members();
         }
+        return view.servingVoters().stream()
+                .collect(Collectors.groupingBy(
+                        voter -> view.status(voter.id()).orElseThrow().leader()))
+                .values()
+                .stream()
+                .filter(followers -> followers.size() > 1)
+                .flatMap(List::stream)
+                .toList();
     }
 
     /**

@@ -34,6 +34,7 @@ import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -208,6 +209,43 @@ class RollbackDetectorTest {
         String movedFile = "high-water.json.cluster-"
                 + before.members().orElseThrow().clusterId().hex() + "-1";
         assertTrue(Files.readString(directory.resolve(movedFile)).contains("\"index\":100"));
+    }
+
+    /** The members confirm different lists, because the third has been forked off and leads itself. */
+    @ParameterizedTest
+    @CsvSource({"false, 100", "true, 0"})
+    void evaluate_forkedMember_doesNotRaiseClusterMark(boolean othersFail, long expected) {
+        ClusterFixture cluster = ClusterFixture.withLeader(3, 1).committed(100).listAge(Duration.ofSeconds(1));
+        if (othersFail) {
+            cluster.readFails(1).readFails(2);
+        }
+        MemberObservation fork = ClusterFixture.withLeader(3, 3)
+                .committed(900)
+                .cluster()
+                .observation(Observations.id(3))
+                .orElseThrow();
+        ClusterView view = cluster.cluster();
+        RollbackDetector detector = open();
+
+        evaluate(
+                detector,
+                "A",
+                view.with(copy -> copy.observations(
+                        List.of(view.observations().get(0), view.observations().get(1), fork))));
+
+        assertEquals(expected, detector.state().clusterMark().index());
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2, 3})
+    void evaluate_confirmedListWithOneServingMember_raisesClusterMark(int size) {
+        ClusterFixture cluster = ClusterFixture.withLeader(size, 1).committed(100);
+        IntStream.rangeClosed(2, size).forEach(cluster::unreachable);
+        RollbackDetector detector = open();
+
+        evaluate(detector, "A", cluster.cluster());
+
+        assertEquals(100, detector.state().clusterMark().index());
     }
 
     /** The mark must survive if the agent is killed or its disk hangs at shutdown. */
