@@ -532,7 +532,7 @@ scenario_advice_restore_without_peer_urls_everywhere() {
         assert output_contains 'clients have used its etcd as a cluster of one'
     done
     assert await 60 prints_step accept-rollback host1 health
-    assert run_printed_step host1 accept-rollback
+    consent=host1 assert run_printed_step host1 accept-rollback
     assert restore_cluster_state
     assert has_keys host3 /advice/restored/ 20
 }
