@@ -864,7 +864,10 @@ final class FailureCatalog {
                 .map(owner -> {
                     SourcedValue<List<URI>> urls =
                             evidence.localConfig().orElseThrow().settings().urls("initial-advertise-peer-urls");
-                    return "etcd's settings do not match its data, which is that of " + owner.label() + " at "
+                    // etcd 3.5.16 stores no name for a member that was added later, although that has run.
+                    String name =
+                            owner.name().isEmpty() ? "member " + owner.id().hex() : owner.label();
+                    return "etcd's settings do not match its data, which is that of " + name + " at "
                             + Member.joinUrls(owner.peerUrls()) + ". They give it the peer URL "
                             + Redaction.redactUrls(Member.joinUrls(urls.value())) + " (" + urls.source() + ").";
                 })

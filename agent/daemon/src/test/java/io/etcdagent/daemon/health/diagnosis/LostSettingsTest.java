@@ -63,6 +63,18 @@ final class LostSettingsTest {
         assertEquals(blamed, "systemctl cat etcd.service".equals(steps.get(0).command()), steps::toString);
     }
 
+    @Test
+    void assess_dataWithoutName_namesMemberById() {
+        List<Member> stored = List.of(ClusterFixture.member(1, "", false), ClusterFixture.member(2, "m2", false));
+        EvidenceFixture fixture = runningOnDataOf(2)
+                .rebuildSource(new RebuildSource(Optional.empty(), 5, stored))
+                .setting("initial-advertise-peer-urls", "http://localhost:2380");
+
+        String cause = fixture.assess().cause();
+
+        assertTrue(cause.contains("that of member " + ClusterFixture.id(1).hex() + " at "), cause);
+    }
+
     /** Debian's package leaves a cluster of one, which a new host is meant to give up. */
     @Test
     void assess_sameUrlOrClusterOfOne_blamesNoSetting() {
